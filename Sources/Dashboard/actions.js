@@ -1,4 +1,4 @@
-// The changes that the page can ask for: their buttons, their confirmation, and their outcome.
+// The page's actions, such as cancel or drain: buttons, confirmations and outcomes.
 
 import { asAPIError, post } from "./api.js";
 import { h } from "./dom.js";
@@ -72,7 +72,7 @@ function dismiss() {
 export function actionOverlays() {
   const confirmation = current?.action.confirmation;
   const isOpen = Boolean(confirmation || current?.error);
-  // The browser returns the focus only if the dialog closes before its content goes.
+  // The browser restores the focus only if the dialog closes before its content is removed.
   if (!isOpen) document.querySelector("dialog")?.close();
   const onsubmit = (/** @type {SubmitEvent} */ event) => {
     event.preventDefault();
@@ -94,7 +94,7 @@ export function actionOverlays() {
 }
 
 /**
- * Cancel or Retry, if the caller may.
+ * A Cancel or Retry button, if permitted.
  * @param {Task} task
  */
 export function taskButton(task) {
@@ -127,7 +127,7 @@ const DEADLINES = [
 ];
 
 /**
- * Drain or Resume, if the caller may.
+ * A Drain or Resume button, if permitted.
  * @param {ClusterNode} node
  */
 export function nodeButton(node) {
@@ -159,7 +159,7 @@ export function nodeButton(node) {
 }
 
 /**
- * Pause or Resume, if the caller may.
+ * A Pause or Resume button, if permitted.
  * @param {Schedule} schedule
  */
 export function scheduleButton(schedule) {

@@ -3,7 +3,7 @@
 import { redraw } from "./frame.js";
 
 const TOKEN_KEY = "magpie-token";
-/** A change may wait for other nodes; the node gives up sooner than this. */
+/** A POST may wait for other nodes; the node's own timeout is shorter. */
 const POST_TIMEOUT_MS = 60_000;
 
 /** A request that failed. */
@@ -72,7 +72,7 @@ export async function request(path, options = {}) {
 }
 
 /**
- * Asks for a change, and returns the answer.
+ * Sends a POST and returns the reply.
  * @param {string} path
  * @param {object} [body]
  * @returns {Promise<any>}

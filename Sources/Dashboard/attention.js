@@ -1,4 +1,4 @@
-// The work that is not going well, however healthy the nodes are: tasks that wait, and arrays that lose members.
+// Work that needs attention even on healthy nodes: waiting tasks, and arrays with failed members.
 
 import { h } from "./dom.js";
 import { poll } from "./poll.js";
@@ -27,7 +27,7 @@ function failingArrays(filters) {
 }
 
 /**
- * The arrays that a list of failed tasks lacks, because they have not ended.
+ * Unfinished arrays with failed members, which the failed-task list omits.
  * @param {Record<string, string | undefined>} filters
  */
 export function failingArraysPanel(filters) {

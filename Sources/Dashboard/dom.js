@@ -16,7 +16,7 @@ import { visible } from "./text.js";
 
 const SVG_TAGS = new Set(["svg", "path"]);
 
-/** The description of an element. A view that is shown again as the same object costs nothing. */
+/** The description of an element. Rendering the same object again is skipped. */
 export class View {
   /**
    * @param {string} selector

@@ -22,7 +22,7 @@ const READS_MAX = 2;
 let tails = new Map();
 
 /**
- * Reads indices such as "1-9:2,20" as a list, without spelling out millions of them.
+ * Parses indices such as "1-9:2,20" as a lazy list, since there may be millions.
  * @param {string} text
  */
 function indexList(text) {
@@ -56,7 +56,7 @@ function readTails(ids) {
   }
 }
 
-/** Ends the reading if the page no longer shows it. */
+/** Stops reading logs once the page no longer shows them. */
 export function releaseTails() {
   if (tails.size > 0 && !document.querySelector(".tail")) readTails([]);
 }

@@ -18,7 +18,7 @@ const gauge = (value, total, words) => (value === undefined || !total
   : h("span.gauge", h("span.figures", h("span", words(value, total))), meter(0, value / total)));
 
 /**
- * Nothing if none of the nodes describes a GPU.
+ * The GPU panel; omitted if no node reports a GPU.
  * @param {ClusterNode[]} nodes
  */
 export function gpuPanel(nodes) {

@@ -32,7 +32,7 @@ export function ceiling(value) {
 }
 
 /**
- * Splits the samples where some are missing, so that no line is drawn through a time that nobody measured.
+ * Splits the samples at gaps, so that no line is drawn across unmeasured time.
  * @template {{ time_ms: number }} S
  * @param {Trace<S>} trace
  */
@@ -59,7 +59,7 @@ export function lineChart(traces, bands, { since, until, left, width }) {
   const titlesHeight = traces.some(({ title }) => title) ? TITLE_HEIGHT : 0;
   const height = bands.reduce((sum, band) => sum + band.height + BAND_GAP, titlesHeight - BAND_GAP);
   const timeText = until - since > DAY_MS ? dateTime : clock;
-  // The first trace gets its title only when a second one comes, and a chosen sample must stay chosen then.
+  // Identify samples by trace position: the first trace gains a title when a second appears.
   const targets = traces.flatMap(({ samples, title }, position) => samples.map((sample) => ({
     id: `${position} ${sample.time_ms}`, x: x(sample.time_ms), y: 0, width: 0, height,
     describe: () =>

@@ -13,7 +13,7 @@ const ESCAPES = /\x1b(?:\[[0-?]*[ -/]*(?:[@-~]|$)|\][^\x07\x1b]*(?:\x07|\x1b\\|$
 /** @typedef {{ number: number, kind: string, raw: string, rank?: number }} Line `kind` is a stream or "note". */
 
 /**
- * A line without terminal sequences. Of a progress bar that redraws itself, the last state remains.
+ * A line without terminal sequences. Only the last redraw of a progress bar is kept.
  * @param {Line} line
  */
 export const plain = ({ raw }) => raw.replace(ESCAPES, "").replace(/\r+$/, "").replace(/^.*\r/s, "");

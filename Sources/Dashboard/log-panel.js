@@ -52,7 +52,7 @@ export function releaseLog() {
 }
 
 /**
- * The earlier attempt that the view's address names, if any, and links to its neighbours.
+ * The earlier attempt given in the URL, if any, and links to its neighbours.
  * @param {Task} task
  * @param {import("./route.js").Route} route
  */
@@ -85,7 +85,7 @@ export function logPanel(task, route, rank) {
     log = { stream, lines: h("div"), count: 0, isBehind: false };
   }
   const { stream } = log;
-  // A connection to a node that has vanished may never fail by itself.
+  // Pause when stale: a connection to a vanished node may never fail by itself.
   if (isStale() || document.hidden) stream.pause();
   else stream.resume();
   const isPaused = log.count > 0 && isHeld();

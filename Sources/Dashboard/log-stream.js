@@ -6,7 +6,7 @@ import { withQuery } from "./route.js";
 import { capitalize } from "./text.js";
 
 const RETRY_MS = 2000;
-/** After this much work on a flood of output, the reader rests as long, so that the page stays usable. */
+/** After processing output this long, pause equally long to keep the page responsive. */
 const SLICE_MS = 20;
 
 export class LogStream {

@@ -1,4 +1,4 @@
-// Draws the page: the bar at the top, the warning about stale data, and the view that the address names.
+// Draws the page: the top bar, the stale-data warning, and the view that the URL selects.
 
 import { actionOverlays } from "./actions.js";
 import { authenticationError, hasToken, setToken } from "./api.js";
@@ -75,13 +75,13 @@ function page(route) {
     h("main", { key: `${route.section}/${route.id}`, tabindex: -1, class: isStale && "stale" }, children);
   const refusal = authenticationError();
   if (refusal) return [topBar(route, null), null, main(signIn(refusal))];
-  // Nothing else is asked until the node has accepted the caller.
+  // Send no other request until the node has authenticated the caller.
   const caller = access();
   if (!caller.data) return [topBar(route, null), null, main(loaded(caller, () => null))];
 
   /** @type {import("./poll.js").Polled<Health>} */
   const health = poll("v1/health", 2000);
-  /** @type {Overview | undefined} Its answers also set the clock. */
+  /** @type {Overview | undefined} Polling it also syncs the clock. */
   const overview = poll("v1/overview", 30_000).data;
   const isStale = health.error !== undefined;
   setStale(isStale);

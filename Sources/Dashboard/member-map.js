@@ -8,7 +8,7 @@ import { hasEnded, legend, look, TASK_STATES } from "./states.js";
 import { number } from "./text.js";
 import { loaded, panel } from "./widgets.js";
 
-/** Of the states in one cell, the first of these gives it its sign, so that one failure among thousands shows. */
+/** A cell shows the first of these states that it contains, so that one failure among thousands is visible. */
 const BY_URGENCY = ["failed", "lost", "running", "claimed", "queued", "canceled", "complete"];
 const GAP = 2;
 

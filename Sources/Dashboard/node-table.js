@@ -29,7 +29,7 @@ export function byAttention(nodes) {
 }
 
 /**
- * Reserved against used. Use that nobody has measured is left out; it is not zero.
+ * A gauge of reserved and used amounts. Unmeasured use is omitted, not shown as zero.
  * @param {ClusterNode} node
  * @param {keyof Amount} resource
  */
@@ -52,7 +52,7 @@ export const countedResources = (node) =>
 export const gaugeKey = () => h("span.key", meter(1), "reserved", meter(0, 1), "used");
 
 /**
- * Versions are shown while they differ.
+ * Shows versions only if they differ.
  * @param {ClusterNode[]} nodes
  * @param {ClusterNode[]} all the whole cluster, if only some of it is listed
  */

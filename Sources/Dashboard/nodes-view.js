@@ -43,7 +43,7 @@ export function nodesView(route) {
   /** @type {import("./poll.js").Polled<Overview>} */
   const polled = poll("v1/overview");
   const matches = matchingNodes(polled.data?.nodes ?? [], route.query.search);
-  // Rows that are all in view stay in their places.
+  // Sort by urgency only if the rows span several pages.
   const { shown, pager } = paged(matches.length > PAGE_SIZE ? byAttention(matches) : matches, PAGE_SIZE, route);
   return [
     heading("Nodes", gaugeKey()),

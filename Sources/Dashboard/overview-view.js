@@ -65,7 +65,7 @@ function healthPanel({ healthy, summary, tolerance, findings }) {
 }
 
 /**
- * Sets the commands that the node has put in quotes as code.
+ * Formats the quoted commands in a message as code.
  * @param {string} text
  */
 const withCommands = (text) =>

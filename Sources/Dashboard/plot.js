@@ -1,4 +1,4 @@
-// A canvas that works by pointer and by keyboard. A chart says what to paint and where its items are.
+// A canvas with pointer and keyboard navigation. Each chart supplies its painting and item positions.
 
 import { h, render } from "./dom.js";
 import { look } from "./states.js";
@@ -142,7 +142,7 @@ function paint(canvas) {
 }
 
 /**
- * Paints the sign of a state into a square.
+ * Paints a state's icon into a square.
  * @param {CanvasRenderingContext2D} pen
  * @param {Palette} color
  * @param {string} state
@@ -186,7 +186,7 @@ export function timeAxis(since, until, left, right) {
       pen.fillStyle = color("grid");
       pen.fillRect(Math.round(x(time)), top, 1, bottom - top);
       pen.fillStyle = color("muted");
-      // Noon has the right date also on the other side of a change to summer time.
+      // Date labels use noon, so that a daylight saving change cannot shift the day.
       const isDate = stepMs >= 86_400_000 || (stepMs >= 3_600_000 && clock(time) === "00:00:00");
       const label = isDate ? dateTime(time + 43_200_000).slice(5, 10) : clock(time).slice(0, stepMs < 60_000 ? 8 : 5);
       if (x(time) > 24 && x(time) < right - 24) pen.fillText(label, x(time), labelY);

@@ -1,13 +1,13 @@
 // Keeps the data of the current view fresh.
 //
-// A view calls `poll` for what it shows, each time it is drawn. What the last drawing asked for is fetched again and
-// again, one request at a time for each address; everything else rests.
+// A view calls `poll` for its data each time it is drawn. Only the URLs used by the last draw are polled, with one
+// request at a time for each.
 
 import { APIError, asAPIError, authenticationError, request } from "./api.js";
 import { redraw } from "./frame.js";
 
 /**
- * The last answer from one address. `data` stays when a later request fails.
+ * The last reply from one URL. `data` stays when a later request fails.
  * @template T
  * @typedef {{ data?: T, headers?: Headers, error?: APIError, updated?: number }} Polled
  */
@@ -43,10 +43,10 @@ export function setStale(value) {
 }
 
 /**
- * Returns the last answer from an address, and keeps it fresh.
+ * Returns the last reply from a URL, and keeps polling it.
  * @param {string} path
  * @param {number} everyMs
- * @param {number} delayMs How long the first request waits, as for the next key of a search.
+ * @param {number} delayMs The delay of the first request, as for debouncing a search.
  * @returns {Polled<any>}
  */
 export function poll(path, everyMs = 1000, delayMs = 0) {
@@ -60,7 +60,7 @@ export function poll(path, everyMs = 1000, delayMs = 0) {
 }
 
 /**
- * Runs a drawing of the page, and then polls what it asked for.
+ * Draws the page, and then polls the URLs that it used.
  * @param {() => void} draw
  */
 export function pollWhatIsUsed(draw) {
@@ -88,7 +88,7 @@ function tick() {
 }
 
 /**
- * Requests fall on whole seconds, so that their answers are drawn together.
+ * Aligns requests to whole seconds, so that their replies are drawn together.
  * @param {number} waitMs
  */
 const nextDue = (waitMs) => Math.round((performance.now() + waitMs) / 1000) * 1000;
@@ -105,11 +105,11 @@ async function load(path, source) {
   try {
     const response = await request(path, { signal: abort.signal });
     const data = await response.json();
-    // An answer can only be late, so the largest offset is the best one, unless a clock was set.
+    // Latency only lowers the offset, so keep the largest, unless a clock has jumped.
     const offset = data.now_ms - Date.now();
     if (offset > clockOffset || offset < clockOffset - TIMEOUT_MS) clockOffset = offset;
     source.result = { data, headers: response.headers, updated: Date.now() };
-    // A slow node gets as much rest as it needed for the answer.
+    // Wait at least as long as the request took, to spare a slow node.
     source.due = nextDue(Math.max(source.everyMs, performance.now() - began));
   } catch (error) {
     if (abort.signal.reason !== "unused") {

@@ -1,4 +1,4 @@
-// The queue over time. Queued and running work differ in size by orders, so each has its own scale.
+// The queue over time. Queued and running counts can differ hugely, so each has its own scale.
 
 import { ceiling, lineChart } from "./line-chart.js";
 import { plot } from "./plot.js";

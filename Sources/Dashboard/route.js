@@ -1,4 +1,4 @@
-// Keeps the current view in the address, as in `#/tasks?state=failed`, so that links and Back work.
+// Keeps the current view in the URL, as in `#/tasks?state=failed`, so that links and Back work.
 
 import { redraw } from "./frame.js";
 
@@ -9,7 +9,7 @@ import { redraw } from "./frame.js";
 export function currentRoute() {
   const [, path, query] = /^#?\/?([^?]*)\??(.*)$/s.exec(location.hash) ?? [];
   const [section, id = ""] = path.split("/");
-  // An ID becomes part of a request's path, and anybody can write a link.
+  // Validate the ID: it comes from an untrusted link and goes into a request's path.
   const isValid = /^[\w-]*$/.test(id);
   return { section: isValid ? section : "invalid", id, query: Object.fromEntries(new URLSearchParams(query)) };
 }
@@ -27,14 +27,14 @@ export function withQuery(path, query) {
 }
 
 /**
- * The address of a view.
+ * The URL of a view.
  * @param {string} path
  * @param {Query} query
  */
 export const link = (path, query = {}) => withQuery(`#/${path}`, query);
 
 /**
- * The address of the current view with some parameters changed.
+ * The URL of the current view with some parameters changed.
  * @param {Query} changes
  */
 export function linkHere(changes) {

@@ -28,7 +28,7 @@ export function mayChange({ submitter }) {
 export const mayRead = (task) => access().data?.role === "read" || mayChange(task);
 
 /**
- * Says how to get access.
+ * The sign-in instructions.
  * @param {import("./api.js").APIError} error
  */
 export function signIn(error) {

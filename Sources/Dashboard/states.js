@@ -1,9 +1,9 @@
-// How states look. Each has a sign of its own besides its colour, the same in text and in charts.
+// The styles of states. Each has an icon as well as a colour, the same in text and in charts.
 
 import { h } from "./dom.js";
 import { number } from "./text.js";
 
-/** Strokes in a box of 12 by 12. */
+/** SVG icon paths in a 12 by 12 box. */
 export const SIGNS = {
   tick: "M2.5 6.5l2.5 2.5 4.5-5.5",
   play: "M3.5 2.5v7l6-3.5z",
@@ -15,7 +15,7 @@ export const SIGNS = {
   down: "M6 2v7.5M3 6.5l3 3 3-3",
 };
 
-/** In place of the state of an attempt or rank that holds or held a node, but whose program has not run. */
+/** The state shown for an attempt or rank that was claimed but whose program has not run. */
 export const NOT_STARTED = "not started";
 
 /** @typedef {"good" | "busy" | "bad" | "warn" | "idle"} Tone */

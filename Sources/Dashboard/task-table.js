@@ -7,9 +7,9 @@ import { badge, failedCount, hasEnded, look, TASK_STATES } from "./states.js";
 import { commandLine, number, plural, shorten, shortID } from "./text.js";
 import { remark, runTime, table, when } from "./widgets.js";
 
-/** A cell shows less, and a command can have megabytes. */
+/** Commands can be megabytes long; no cell shows more than this. */
 const COMMAND_LENGTH_MAX = 200;
-/** A list lacks most reasons to wait, and each takes a request: so many rows get theirs. */
+/** How many rows fetch their reason for waiting, which takes one request each. */
 const EXPLAINED_MAX = 5;
 
 /** @param {Task} task */

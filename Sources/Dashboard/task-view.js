@@ -21,7 +21,7 @@ import {
 /** How many rows of attempts, parents and the like are shown. */
 const ROWS_MAX = 100;
 const COMMAND_LENGTH_MAX = 20_000;
-/** A rank in one of these states has not run unless it has a start; of a lost one, nobody knows. */
+/** A rank in these states has not run unless it has a start time; a lost rank may have. */
 const UNSTARTED_STATES = ["waiting", "claimed", "ready", "stopped"];
 
 /** @param {import("./route.js").Route} route */
@@ -125,7 +125,7 @@ function ranksPanel(task) {
 }
 
 /**
- * What is kept and what was set aside, with the command that resumes from each.
+ * The kept and set-aside checkpoints, with the command to resume from each.
  * @param {Task} task
  */
 function checkpointsPanel(task) {
@@ -148,7 +148,7 @@ function checkpointsPanel(task) {
 }
 
 /**
- * What an attempt before the task's last one has stored, or its node keeps; only the checkpoint folders have passed on.
+ * The files left by an earlier attempt; later attempts inherit only the checkpoint folders.
  * @param {Task} task
  * @param {Attempt} attempt
  */

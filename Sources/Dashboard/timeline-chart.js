@@ -159,7 +159,7 @@ function paintBar(pen, color, { span, x, y, width, height }) {
 }
 
 /**
- * Marks a bar that ended badly and is too small for its sign. The others need none: running bars reach the right edge.
+ * Marks an unsuccessful bar that is too small for its icon. Running bars need no mark: they reach the right edge.
  * @param {CanvasRenderingContext2D} pen
  * @param {import("./plot.js").Palette} color
  * @param {Bar} bar

@@ -12,11 +12,11 @@ import { choices, empty, loaded, panel } from "./widgets.js";
 const TITLE = "CPU and memory";
 /** @type {Record<string, number>} */
 const RANGE_SECONDS = { "15m": 900, "2h": 7200, "8h": 28_800, "24h": 86_400, "7d": 604_800, all: 5_184_000 };
-/** An attempt that runs this long has been measured. */
+/** An attempt that runs this long should have samples. */
 const UNMEASURED_MS = 30_000;
 
 /**
- * Polls the range that the view's address names.
+ * Polls the range given in the URL.
  * @param {string} path
  * @param {import("./route.js").Route} route
  * @param {string} usual
@@ -130,7 +130,7 @@ const bands = ({ cpus, memory }, markTitle) => [
   {
     title: "CPU, in cores", tone: "busy", height: 96, value: (sample) => sample.cpus,
     describe: (value) => plural(value, "core"), tick: number,
-    // A task at its limit measures a little above it, which must not double the scale.
+    // A task at its limit measures slightly above it, which must not double the scale.
     ceiling: (most) => ceiling(most * 9.5) / 10,
     mark: cpus ? { value: cpus, title: `${number(cpus)} ${markTitle}` } : undefined,
   },

@@ -47,7 +47,7 @@ export const empty = (text, command) => h("div.empty", h("p", text), command && 
  * @returns {Child}
  */
 export function loaded({ data, error }, show) {
-  // The page has one warning for an unreachable node, but a single request can be too slow without that.
+  // A page-wide warning covers an unreachable node, but not the timeout of a single request.
   const isCovered = data && error?.isUnreachable && (isStale() || error.code !== "timeout");
   const failure = error && !isCovered && callout("bad", capitalize(error.message));
   if (data === undefined) return [failure || h("div.empty.loading", "Loading…")];
@@ -131,7 +131,7 @@ export const searchField = (label, value = "") => h("input.search", {
 });
 
 /**
- * A link that looks like a button, and keeps its place and focus while it leads nowhere.
+ * A link styled as a button, which keeps its place and focus while disabled.
  * @param {string} title
  * @param {import("./route.js").Query | false} changes
  */
@@ -159,7 +159,7 @@ export function paged(items, size, { query }, parameter = "page") {
 }
 
 /**
- * A bar for a share, with a thinner one inside for a second. Text beside it must give the figures.
+ * A bar for one fraction, with a thinner inner bar for another. Text beside it must give the figures.
  * @param {number} fraction
  * @param {number} [inner]
  */
@@ -170,7 +170,7 @@ export function meter(fraction, inner) {
 }
 
 /**
- * A time as its distance from now; the tooltip has the date.
+ * A time relative to now; the tooltip has the date.
  * @param {string | null | undefined} time
  */
 export const when = (time) =>

@@ -4,20 +4,20 @@ package import Messaging
 package import Model
 package import Table
 
-/// What can happen to the components that run containers.
+/// An input to the components that run containers.
 package enum Event {
     case supervisor(ContainerSupervisor.Command)
-    /// The runner tells about a container.
+    /// The runner reports a container event.
     case container(ContainerID, ContainerEvent)
     indirect case checkpoints(CheckpointCommand)
     case expired(ExecutionTimer)
     /// An image or a tree that this node needed is on its disk.
     case arrived(BlobRoot)
-    /// One can't be fetched at the moment.
+    /// An image or a tree can't be fetched at the moment.
     case unavailable(BlobRoot, cause: String)
 }
 
-/// What those components ask `Node` to do.
+/// A request from the execution components to `Node`.
 package enum Action: TargetAction {
     case common(CommonAction)
     case timer(ExecutionTimer, due: Instant)
@@ -41,28 +41,28 @@ package enum Action: TargetAction {
     // For this target.
     case supervisor(ContainerSupervisor.Command)
     indirect case checkpoints(CheckpointCommand)
-    /// Report a container's end that has not come from the runner just now.
+    /// Handle a container's end that the runner did not just report.
     indirect case containerEnded(ContainerID, ContainerEvent)
     /// Keep the tail of this container's log on other nodes.
     case replicateLog(ContainerID)
-    /// A container that no session kept has ended; guard and session may have waited for that.
+    /// A container without a lease has ended; the guard and session may be waiting for that.
     case unleasedContainerEnded
-    /// A container is frozen, and goes on if the lock allows it.
+    /// Resume a frozen container if the lock allows it.
     case resumeIfHeld(ContainerID)
-    /// Open a new session, since the present one holds a claim that is forfeited.
+    /// Open a new session, since the current one holds a forfeited claim.
     case replaceSession
 
     // For scheduling.
     case capacity(CapacityEvent)
-    /// Other nodes get the first chance at the task until then.
+    /// Leave the task to other nodes until the given time.
     case yielded(TaskID, until: Instant)
-    /// Look at a task again.
+    /// Reconsider claiming a task.
     case reconsider(TaskID)
     /// Have this node's ranks take their next step.
     case wakeRanks
 }
 
-/// What changes this node's room for further tasks.
+/// An event that changes this node's free capacity.
 package enum CapacityEvent {
     /// An allocation takes these resources.
     case reserved(Resources)
@@ -74,7 +74,7 @@ package enum CapacityEvent {
     case creationFailed(TaskID, _ reason: String)
 }
 
-/// The deadlines of those components.
+/// The timers of the execution components.
 package enum ExecutionTimer: Sendable {
     case supervisor(ContainerSupervisor.Timer)
     case checkpoints(CheckpointService.Timer)

@@ -32,9 +32,9 @@ package protocol ExecutionSettings: Sendable {
 package struct Executor: Sendable {
     /// A container for each claim.
     package var supervisor: ContainerSupervisor
-    /// The session under which they run.
+    /// The lock session under which the containers run.
     package var lease: LeaseKeeper
-    /// Their output, here and on other nodes.
+    /// The containers' logs, here and on other nodes.
     package var logs: LogService
     /// Stats, signals and exec sessions.
     package var queries: TaskQueries
@@ -53,7 +53,7 @@ package struct Executor: Sendable {
         checkpoints = CheckpointService(node: table.node, configuration, counter: counter)
     }
 
-    /// Gives an event to the components that it concerns.
+    /// Routes an event to the components that handle it.
     package mutating func handle(
         _ event: Event, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership,
         _ content: ContentService, _ voids: VoidClaims, _ counter: inout QueryCounter

@@ -1,7 +1,7 @@
 import ControlAPI
 
 extension TaskView {
-    /// The view that a caller may see: of another's task, a user gets only its line in the queue.
+    /// The task as a caller may see it: for another user's task, only the queue summary.
     ///
     /// Reasons are left out because they quote the task's paths and the runtime's errors.
     func shown(to caller: Caller) -> TaskView {

@@ -1,10 +1,10 @@
 import Model
 import Synchronization
 
-/// Which blobs and trees each user has uploaded to this node or was allowed to read, recently.
+/// The blobs and trees that each user recently uploaded to this node or was allowed to read.
 ///
-/// The blob store is shared and addressed by content, so a digest alone must not open it: a user
-/// may name only content that it has shown to have. What is forgotten is uploaded again.
+/// The blob store is shared and content-addressed, so knowing a digest must not grant access: a
+/// user may refer only to content that it has proven to have. Evicted entries are uploaded again.
 final class UserFiles: Sendable {
     /// What a digest stands for.
     ///
@@ -17,7 +17,7 @@ final class UserFiles: Sendable {
         var older: Set<Int> = []
     }
 
-    /// How many entries are always remembered; a tree of 1 TiB has up to about two million blobs.
+    /// The minimum number of entries kept; a 1 TiB tree has up to about two million blobs.
     static let rememberedCount = 3_000_000
 
     private let generations = Mutex(Generations())
@@ -33,7 +33,7 @@ final class UserFiles: Sendable {
         generations.withLock { keep(key, in: &$0) }
     }
 
-    /// Whether the user has it; if so, it counts as added just now.
+    /// Whether the digest is recorded for the user; a hit refreshes the entry.
     func has(_ kind: Kind, _ digest: BlobDigest, for user: String) -> Bool {
         let key = key(kind, digest, user)
         return generations.withLock { generations in

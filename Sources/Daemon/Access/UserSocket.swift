@@ -65,9 +65,9 @@ struct UserSocket: Sendable {
                 + "(\(errorText())); run the daemon as root, or as a member")
     }
 
-    /// Who is behind a connection.
+    /// Identifies the caller of a connection and checks its group membership.
     ///
-    /// The file's mode keeps others out too, but not root.
+    /// The socket's file mode also keeps non-members out, but not root.
     func caller(_ peer: PeerCredentials) async throws -> Caller {
         let name = try await UserDatabase.name(ofUser: peer.user)
         guard peer.isMember(of: group) else {

@@ -1,6 +1,6 @@
 import Model
 
-/// How often somebody may show a wrong token before none of its requests is looked at for a while.
+/// Blocks a source address for a while after too many wrong tokens.
 struct WrongTokenLimiter {
     private struct Count {
         var wrong = 0
@@ -9,20 +9,20 @@ struct WrongTokenLimiter {
 
     private var counts: [PeerAddress?: Count] = [:]
 
-    /// How many wrong tokens a source may show within `window`.
+    /// How many wrong tokens a source may send within `window`.
     static let wrongMax = 10
     /// How long wrong tokens are remembered, counted from the first one.
     static let window: Duration = .seconds(60)
-    /// How many sources are told apart; beyond it the oldest is forgotten.
+    /// How many sources are tracked; beyond that the oldest is evicted.
     static let sourcesMax = 1_024
 
-    /// Whether tokens of this source are looked at now.
+    /// Whether the source is still below its limit of wrong tokens.
     func admits(_ source: PeerAddress?, at now: Instant) -> Bool {
         guard let count = counts[source], count.endsAt > now else { return true }
         return count.wrong < WrongTokenLimiter.wrongMax
     }
 
-    /// A token of this source was wrong.
+    /// Counts a wrong token from this source.
     mutating func note(_ source: PeerAddress?, at now: Instant) {
         if let count = counts[source], count.endsAt > now {
             counts[source]?.wrong += 1

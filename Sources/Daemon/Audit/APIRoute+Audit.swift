@@ -1,9 +1,9 @@
 import ControlAPI
 import HTTPTypes
 
-/// What the audit log makes of a route; both follow from its method and path, so a new one is covered.
+/// A route's audit properties, derived from its method and path so that new routes are covered.
 extension APIRoute {
-    /// The steps of transfers and of exec sessions: there are many, and what they belong to is logged.
+    /// Frequent steps of transfers and exec sessions; only their parent operation is logged.
     static let unauditedPaths: Set<String> = [
         APIPaths.missingBlobs, APIPaths.readBlobs, APIPaths.blobs, APIPaths.blobs + "/{id}",
         APIPaths.trees,
@@ -11,10 +11,10 @@ extension APIRoute {
         APIPaths.execSession("{id}") + "/resize", APIPaths.task("{id}") + "/fetched",
     ]
 
-    /// Whether every request is logged; of other routes, only those that are denied.
+    /// Whether all requests to this route are logged; otherwise only denied ones are.
     var isAudited: Bool { method != .get && !APIRoute.unauditedPaths.contains(path) }
 
-    /// The fixed words of its path, and a verb if they have none: `tasks.cancel`, `images.delete`.
+    /// The logged name: the path's fixed words, plus a verb if needed, as in `images.delete`.
     var action: String {
         var words = path.split(separator: "/").filter { $0 != "v1" && $0.first != "{" }
         if method == .post {

@@ -5,9 +5,9 @@ import Model
 import NIOCore
 import Synchronization
 
-/// Gathers who sent one request and what it was about, and logs that with the result.
+/// Collects a request's caller and subject, and logs them with the result.
 ///
-/// Of an error it logs only the code, since messages repeat their input, which may be a secret.
+/// For an error it logs only the code, since messages quote input, which may be secret.
 final class AuditEntry: Sendable {
     private struct Facts {
         var caller: Caller?
@@ -28,7 +28,7 @@ final class AuditEntry: Sendable {
     /// How many IDs of a bulk cancel one line has; they fit `AuditLine.valueLengthMax`.
     static let tasksPerLine = 50
 
-    /// Starts the entry of a request; `id` is what stands in the place of the route's `{id}`.
+    /// Starts a request's entry; `id` is the value of the route's `{id}` parameter.
     init(
         in log: AuditLog, _ route: APIRoute, id: String, via listener: APIListener,
         from source: SocketAddress?
@@ -55,14 +55,14 @@ final class AuditEntry: Sendable {
         }
     }
 
-    /// Notes the task that an abbreviation has led to, if it is the one in the request's path.
+    /// Records the task that an abbreviated ID resolved to, if that ID is in the request's path.
     func note(_ task: TaskID, for fragment: String) {
         guard fragment == taskFragment else { return }
         let member = MemberID(id).map { MemberID(array: "\(task)", index: $0.index) }
         facts.withLock { $0.task = member?.description ?? "\(task)" }
     }
 
-    /// Notes what the node was asked on the caller's behalf, and what it has answered.
+    /// Records the request sent to the core for the caller, and its reply.
     func note(_ request: NodeRequest, _ reply: NodeReply) {
         guard route.isAudited else { return }
         note(request.auditDetails)
@@ -79,7 +79,7 @@ final class AuditEntry: Sendable {
         }
     }
 
-    /// Says that the work goes on after the response has begun; `recording` then logs its end.
+    /// Marks work that continues after the response has begun; `recording` then logs its end.
     func continues() { facts.withLock { $0.continues = true } }
 
     private var taskFragment: String? {
@@ -88,9 +88,9 @@ final class AuditEntry: Sendable {
 
     // MARK: Writing
 
-    /// Does a request's work, and logs its result.
+    /// Runs a request's handler and logs its result.
     ///
-    /// `finder` looks up the task in the path if the work failed before it did that itself.
+    /// `finder` resolves the task ID in the path if the handler failed before resolving it.
     func recording<Value>(
         resolvingWith finder: TaskFinder? = nil, _ work: () async throws -> Value
     ) async throws -> Value {
@@ -116,7 +116,7 @@ final class AuditEntry: Sendable {
             defer { facts.continues = false }
             return facts
         }
-        // Someone may try to revoke a token by its secret.
+        // On failure the ID may be a token's secret, passed by mistake to revoke it.
         let showsID = !id.isEmpty && (error == nil || !route.path.contains("tokens/"))
         let (result, code) =
             error.map(AuditEntry.result) ?? (facts.continues ? "started" : "ok", nil)

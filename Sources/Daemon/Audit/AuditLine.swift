@@ -15,7 +15,7 @@ struct AuditLine {
         for case (let key, let value?) in fields { text += " \(key)=\(AuditLine.quoted(value))" }
     }
 
-    /// The same fields for a structured log, which needs no quotes.
+    /// Converts fields to metadata for a structured log, without quoting.
     static func metadata(_ fields: [Field]) -> Logger.Metadata {
         var metadata: Logger.Metadata = ["message": "audit"]
         for case (let key, let value?) in fields {
@@ -25,7 +25,7 @@ struct AuditLine {
         return metadata
     }
 
-    /// A value that can pass neither for another field nor for another line, even in a search.
+    /// Quotes and escapes a value so that it cannot forge a field or a line, even for grep.
     private static func quoted(_ value: String) -> String {
         let isPlain = value.utf8.allSatisfy {
             (0x21...0x7E).contains($0) && !#""=\"#.utf8.contains($0)

@@ -2,7 +2,7 @@ import Logging
 import Model
 import Synchronization
 
-/// Writes audit lines to the daemon's log; the copies of a server, one for each socket, share it.
+/// Writes audit lines to the daemon's log; shared by the API servers of all sockets.
 final class AuditLog: Sendable {
     /// How many requests without a valid token are logged in a minute; anyone can send those.
     static let anonymousPerMinuteMax = 60
@@ -26,7 +26,7 @@ final class AuditLog: Sendable {
             metadata: [JSONLogHandler.fieldsKey: .dictionary(AuditLine.metadata(fields))])
     }
 
-    /// Writes a line about an unknown caller, within the limit; the next line counts those left out.
+    /// Logs an unauthenticated request, rate-limited; the next line counts the dropped lines.
     func write(anonymous fields: [AuditLine.Field], at now: Instant = NodeDriver.now) {
         let omitted: Int? = anonymous.withLock { allowance in
             if allowance.renewal.map({ now >= $0 }) ?? true {

@@ -2,7 +2,7 @@ import Cluster
 import Model
 
 extension NodeRequest {
-    /// What the audit log says of it: never environments or arguments, where secrets are.
+    /// The request's audit fields; never environments or arguments, which may hold secrets.
     var auditDetails: [AuditLine.Field] {
         switch self {
         case .submit(let spec, _, _), .schedule(.add(let spec, _, _, _)): spec.auditDetails

@@ -3,37 +3,37 @@ import Model
 
 /// Decides which blobs of a tree come from its holder, and which from neighbours that fetch it too.
 ///
-/// The holder is asked for what nobody else has or is getting. It is asked for the rest only while
-/// the neighbours deliver much more slowly than it does, so they can never hold a fetch up for long.
+/// The holder is asked for blobs that no neighbour has or is receiving. It is asked for others only
+/// while the neighbours are much slower than it is, so they cannot stall a fetch for long.
 struct BlobPicker {
     private struct Neighbour {
         var isWhole = false
         var keys: Set<UInt64> = []
-        /// What it was asked for and has not sent, and since when it has sent nothing.
+        /// Blobs requested from this neighbour but not yet received; `since` is its last progress.
         var owed: [BlobDigest] = []
         var since: Instant
     }
 
-    /// What has not arrived, and those of it that nobody was asked for.
+    /// Blobs that have not arrived; `unasked` lists those not yet requested from any peer.
     private var missing: Set<BlobDigest> = []
     private var unasked: [BlobDigest] = []
     private var neighbours: [NodeID: Neighbour] = [:]
-    /// What the holder has lately sent to any node.
+    /// The keys of the blobs that the holder recently sent to any node.
     private var handedOut: Set<UInt64> = []
     /// How long the holder takes for one blob.
     private var holderPace: Duration = .milliseconds(100)
-    /// When a neighbour last sent a blob, or the first one was met.
+    /// When a neighbour last sent a blob; initially, when the first neighbour was added.
     private var lastShared: Instant?
 
-    /// How many neighbours send at a time; with more, each blob would take longer until it can be passed on.
+    /// How many neighbours send at a time; more would delay each blob's arrival and forwarding.
     private static let sendersMax = 3
-    /// How long a neighbour has for one blob, at least, before the holder is asked as well.
+    /// The minimum timeout for a neighbour's blob, after which the holder is asked too.
     private static let patienceMin: Duration = .seconds(3)
 
     var isDone: Bool { missing.isEmpty }
     var hasNeighbours: Bool { !neighbours.isEmpty }
 
-    /// Adds blobs, which are taken in this order; each node should have another.
+    /// Adds blobs to fetch in the given order, which should differ between nodes.
     mutating func want(_ blobs: [BlobDigest]) {
         unasked += blobs.filter { missing.insert($0).inserted }
     }
@@ -74,7 +74,7 @@ struct BlobPicker {
         lastShared = lastShared ?? now
     }
 
-    /// The next blobs to ask a neighbour for, given its latest news.
+    /// The next blobs to request from a neighbour, given which blobs it reports having.
     mutating func pick(for node: NodeID, _ news: TreeNews, atMost count: Int, at now: Instant)
         -> [BlobDigest]
     {
@@ -91,7 +91,7 @@ struct BlobPicker {
         return neighbour.owed
     }
 
-    /// A neighbour has failed; others send what it owes.
+    /// Removes a failed neighbour and requeues the blobs requested from it.
     mutating func drop(_ node: NodeID) {
         release(node)
         neighbours[node] = nil

@@ -9,7 +9,7 @@ import Synchronization
 ///
 /// No method blocks: disks, TLS and packing each have threads of their own.
 final class BlobService: Sendable {
-    /// Takes an event for the core, from any thread; events must reach it in the order of the calls.
+    /// Delivers an event to the core from any thread, preserving the order of the calls.
     typealias Reporter = @Sendable (NodeEvent) -> Void
 
     let store: BlobStore
@@ -22,15 +22,15 @@ final class BlobService: Sendable {
     private let tracker = SwarmTracker()
     private let checkpoints = Mutex(CheckpointMetrics())
     private let logger: Logger
-    /// The answers that wait for the inventory, which must reach the core first; then `nil`.
+    /// Replies held back until the core has the store's inventory; `nil` afterwards.
     private let earlyAnswers = Mutex<[NodeEvent]?>([])
 
     /// How often leftovers are swept.
     private static let sweepInterval: Duration = .seconds(60)
-    /// How long a store that could not be listed is left alone.
+    /// The delay before retrying after the store could not be listed.
     private static let retryInterval: Duration = .seconds(10)
 
-    /// Has the transport serve blobs; it must not be open yet.
+    /// Registers the blob server with the transport, which must not be open yet.
     init(
         images: ImageService, runner: ContainerRunner?, transport: Transport,
         limits: BlobLimits = BlobLimits(), logger: Logger
@@ -51,7 +51,7 @@ final class BlobService: Sendable {
         while await !observe(report) {
             guard (try? await Task.sleep(for: BlobService.retryInterval)) != nil else { return }
         }
-        // After the inventory, by which the core knows that a folder is stored.
+        // Must follow the inventory, which the core needs to know that a folder is stored.
         runner?.keptWork.observe { report(.blobs(.folderKept($0))) }
         while (try? await Task.sleep(for: BlobService.sweepInterval)) != nil {
             await store.sweep()
@@ -61,7 +61,7 @@ final class BlobService: Sendable {
 
     // MARK: For the core
 
-    /// Begins a command; its answers are reported later.
+    /// Starts a command; its results are reported asynchronously.
     func perform(
         _ command: BlobCommand, resolve: @escaping SwarmFetch.Resolve = { _ in nil },
         report deliver: @escaping Reporter
@@ -127,7 +127,7 @@ final class BlobService: Sendable {
         }
     }
 
-    /// Tells the core how much room the disk has; `nil` where the file system states no size.
+    /// An event with the disk's free space; `nil` if the file system reports no size.
     var diskEvent: NodeEvent? {
         guard let disk = store.disk else { return nil }
         var room = DiskRoom(
@@ -140,7 +140,7 @@ final class BlobService: Sendable {
 
     // MARK: For the API
 
-    /// A blob of a tree that this node lends; `nil` for any other.
+    /// Reads a blob of a tree served from a kept `/work` folder; `nil` for other trees.
     func lentBlob(_ digest: BlobDigest, of tree: BlobDigest) async throws(BlobError) -> [UInt8]? {
         guard let lent = runner?.lentTrees, lent.has(tree) else { return nil }
         return try await store.perform { () throws(BlobError) in try lent.blob(digest, of: tree) }
@@ -171,7 +171,7 @@ final class BlobService: Sendable {
     /// How many bytes of blobs peers have sent since the daemon started.
     var receivedBytes: UInt64 { traffic.receivedBytes }
 
-    /// What came of this node's checkpoints since the daemon started.
+    /// The outcomes of this node's checkpoints since the daemon started.
     var checkpointMetrics: CheckpointMetrics { checkpoints.withLock { $0 } }
 
     // MARK: Helpers
@@ -208,7 +208,7 @@ final class BlobService: Sendable {
     /// Passes the store's events on; returns `false` when the store cannot be listed.
     private func observe(_ report: @escaping Reporter) async -> Bool {
         let budgetBytes = store.budgetBytes
-        // Also when it fails: tasks must be able to end without the store.
+        // Flush the held replies even on failure: tasks must be able to end without the store.
         defer { earlyAnswers.withLock { for event in $0.take() ?? [] { report(event) } } }
         do {
             try await store.observe { [self] event in
@@ -256,7 +256,7 @@ extension Refusal {
 }
 
 extension FetchResult {
-    /// Tells failures that another peer may avoid from those that lie with this node.
+    /// Classifies an error as a peer's failure, which another peer may avoid, or a local one.
     fileprivate init(_ error: any Error) {
         let curable: [BlobError.Code] = [.corrupt, .truncated, .incomplete, .notFound, .busy]
         switch error {

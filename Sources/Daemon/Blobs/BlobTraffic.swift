@@ -11,7 +11,7 @@ final class BlobTraffic: Sendable {
     private let received = Atomic<UInt64>(0)
     private let sent = Mutex(Sent())
 
-    /// A tree's count is kept until at least this many others have been sent since.
+    /// A tree's byte count is kept until at least this many other trees have been sent.
     private static let treesMax = 1_024
 
     var receivedBytes: UInt64 { received.load(ordering: .relaxed) }

@@ -3,7 +3,7 @@ import Model
 import Runner
 
 extension NodeDriver {
-    /// The sketches of a new task's large trees; a manifest is read only if no task has named its tree.
+    /// Sketches a new task's large trees, reading a manifest only if no task uses the tree.
     func sketches(for spec: TaskSpec) async throws -> [TreeSketch] {
         var sketches: [TreeSketch] = []
         for tree in spec.uploads where tree.sizeBytes >= TreeSketch.sizeBytesMin {

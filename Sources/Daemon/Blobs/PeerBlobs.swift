@@ -5,7 +5,7 @@ import NodeIO
 import Runner
 import Synchronization
 
-/// The blobs of one image or tree at other nodes, for the length of one fetch.
+/// Reads the blobs of one image or tree from other nodes during one fetch.
 ///
 /// Its methods throw `Missing`, `BlobTransferError`, and `BlobError`.
 final class PeerBlobs: Sendable {
@@ -17,7 +17,7 @@ final class PeerBlobs: Sendable {
 
     private let root: BlobDigest
     private let kind: BlobRequest.Kind
-    /// The peer that has them all.
+    /// The peer that has the complete image or tree.
     let holder: BlobPeer
     private let client: BlobClient
     private let traffic: BlobTraffic
@@ -41,15 +41,15 @@ final class PeerBlobs: Sendable {
         self.progress = progress
     }
 
-    /// Receives blobs in order, with their requests sent ahead.
+    /// Receives blobs in order, with pipelined requests.
     ///
     /// - Parameters:
-    ///   - blobs: Which ones.
-    ///   - offset: Where each of them begins.
+    ///   - blobs: The digests to request.
+    ///   - offset: The byte offset at which each blob starts.
     ///   - other: The peer that sends them, if not the holder.
-    ///   - take: Is given a blob and the count of bytes that come, and reads them all. If it throws
+    ///   - take: Gets each blob's digest and byte count, and must read all pieces. If it throws
     ///     `.corrupt`, the peer is asked to check its copy.
-    /// - Throws: At the first failure; what was taken before stays.
+    /// - Throws: At the first failure; blobs received before it are kept.
     func receive(
         _ blobs: [BlobDigest], from offset: UInt64 = 0, at other: BlobPeer? = nil,
         _ take: (BlobDigest, UInt64, Pieces) async throws -> Void
@@ -97,7 +97,7 @@ final class PeerBlobs: Sendable {
         return result
     }
 
-    /// What a peer can tell of the tree; `nil` if it does not know it, or runs an older version.
+    /// Asks a peer about the tree's swarm; `nil` if it lacks the tree or runs an older version.
     func news(from peer: BlobPeer, since cursor: UInt32) async throws -> TreeNews? {
         try await client.withConnection(to: peer.address, of: peer.node) { connection in
             try await connection.send([
@@ -112,7 +112,7 @@ final class PeerBlobs: Sendable {
         }
     }
 
-    /// The error for bytes that cannot be those of a blob.
+    /// The error for received bytes that do not match the blob's digest or size.
     static func wrongBytes(of blob: BlobDigest) -> BlobError {
         BlobError(.corrupt, "the received bytes do not match digest \(blob)")
     }

@@ -13,10 +13,10 @@ final class StoreProvider: BlobProvider {
     /// The image blobs that are being hashed.
     private let verifying = Mutex<Set<BlobDigest>>([])
 
-    /// How many image blobs are hashed at a time; a peer that gets wrong bytes again asks again.
+    /// How many image blobs are verified at once; a peer repeats a dropped request if needed.
     private static let verificationsMax = 2
 
-    /// What peers fetch to check the way here: several packets of full size.
+    /// The payload that peers fetch to test their route to this node: several full-size packets.
     private static let probeBytes = [UInt8](repeating: 0, count: 8 << 10)
     static let probe = BlobRequest(
         .read, BlobDigest(hashing: probeBytes), of: BlobDigest(hashing: []), kind: .tree)

@@ -18,27 +18,27 @@ final class SwarmFetch: Sendable {
     private let resolve: Resolve
     private let receive: Receive
     private let picker = Mutex(BlobPicker())
-    /// Not children of the fetch, which must not wait for a connection to a machine that is gone.
+    /// One task per neighbour; unstructured, so the fetch never waits to connect to a dead machine.
     private let neighbours = Mutex<[NodeID: Task<Void, Never>]>([:])
-    /// The place in the holder's news; `nil` for an older node, which has none.
+    /// The cursor into the holder's `TreeNews`; `nil` if the holder is too old to provide it.
     private let cursor = Mutex<UInt32?>(0)
 
-    /// About how long the blobs of one request take: long against a round trip, and short against a fetch.
+    /// The target duration of one batch request: long next to a round trip, short next to a fetch.
     private static let turnTime: Duration = .milliseconds(500)
-    /// The pauses of a source that has nothing to send; they double.
+    /// The range of the exponential backoff for polling a source that has nothing to send.
     private static let pauses = Duration.milliseconds(10)...Duration.milliseconds(160)
 
     init(from source: PeerBlobs, resolve: @escaping Resolve, receive: @escaping Receive) {
         (self.source, self.resolve, self.receive) = (source, resolve, receive)
     }
 
-    /// Returns when these blobs are here.
+    /// Fetches the blobs and returns when all are stored.
     func get(_ blobs: [BlobDigest]) async throws {
         picker.withLock { $0.want(blobs.shuffled()) }
         try await meetNeighbours()
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await self.followHolder() }
-            // Without neighbours, a second connection receives while the first one hashes, writes or asks.
+            // Without neighbours, a second connection receives while the first is busy.
             group.addTask { [self] in
                 var count = 1
                 while !picker.withLock({ $0.hasNeighbours }), try await takeFromHolder(&count) {}
@@ -46,7 +46,7 @@ final class SwarmFetch: Sendable {
         }
     }
 
-    /// Lets go of the neighbours.
+    /// Cancels the transfers from neighbours.
     func end() {
         for task in neighbours.withLock({ Array($0.values) }) { task.cancel() }
     }
@@ -70,7 +70,7 @@ final class SwarmFetch: Sendable {
 
     private var isDone: Bool { picker.withLock { $0.isDone } }
 
-    /// Returns whether there was anything to take.
+    /// Fetches one batch from the holder; returns `false` if there was nothing to request.
     private func takeFromHolder(_ count: inout Int) async throws -> Bool {
         let blobs = picker.withLock { $0.pickForHolder(atMost: count, at: NodeDriver.now) }
         guard !blobs.isEmpty else { return false }
@@ -119,7 +119,7 @@ final class SwarmFetch: Sendable {
         }
     }
 
-    /// Returns how long it took, and fits the size of the peer's next turn to that.
+    /// Fetches one batch, returns its duration, and adapts `count`, the next batch's size.
     @discardableResult
     private func take(_ blobs: [BlobDigest], from peer: BlobPeer, _ count: inout Int) async throws
         -> Duration

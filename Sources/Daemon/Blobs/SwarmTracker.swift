@@ -2,15 +2,15 @@ import FileTrees
 import Model
 import Synchronization
 
-/// Remembers who has lately fetched each large tree, and which of its blobs have moved, for `TreeNews`.
+/// Tracks which nodes recently fetched each large tree, and which blobs moved, for `TreeNews`.
 ///
-/// All of it is a hint: what is forgotten or out of date only costs time.
+/// These are only hints: lost or stale entries just slow a fetch down.
 final class SwarmTracker: Sendable {
     private struct Swarm {
-        /// In the order of their first requests.
+        /// The nodes that fetch the tree, in the order of their first requests.
         var fetchers: [NodeID] = []
         var keys: ArraySlice<UInt64> = []
-        /// The cursor behind the last key.
+        /// The cursor position after the last key.
         var end: UInt32 = 1
         var lastUse = ContinuousClock.now
     }
@@ -19,15 +19,15 @@ final class SwarmTracker: Sendable {
 
     private static let treesMax = 64
     private static let fetchersMax = 1_024
-    /// How far apart neighbours are among the fetchers; the far ones keep the ways short in a large cluster.
+    /// The offsets of a node's neighbours in `fetchers`; large ones cut hops in a big cluster.
     private static let distances = [1, 2, 3, 8, 32, 128]
 
     func knows(_ tree: BlobDigest) -> Bool { swarms.withLock { $0[tree] != nil } }
 
-    /// This node begins to fetch a tree.
+    /// Starts tracking a tree that this node begins to fetch.
     func join(_ tree: BlobDigest) { use(tree) { _ in } }
 
-    /// A blob has arrived, or one of a whole tree is being sent.
+    /// Records that a blob has arrived, or that a blob of a complete tree is being sent.
     func note(_ blob: BlobDigest, of tree: BlobDigest) {
         swarms.withLock { swarms in
             guard var swarm = swarms.removeValue(forKey: tree) else { return }
@@ -38,7 +38,7 @@ final class SwarmTracker: Sendable {
         }
     }
 
-    /// Answers a fetcher, and counts it among them.
+    /// Returns the updates since `cursor` for a peer, and registers the peer as a fetcher.
     func news(of tree: BlobDigest, isWhole: Bool, for peer: NodeID, since cursor: UInt32)
         -> TreeNews
     {
@@ -50,7 +50,7 @@ final class SwarmTracker: Sendable {
             let own = fetchers.firstIndex(of: peer) ?? 0
             let places = Self.distances.flatMap { [own - $0, own + $0] }.filter(
                 fetchers.indices.contains)
-            // Of the past, a newcomer needs only what may still be on its way.
+            // A new fetcher needs only the latest keys, whose blobs may still be in transit.
             let count = isWhole && cursor == 0 ? fetchers.count - 1 : Int(swarm.end &- cursor)
             return TreeNews(
                 isWhole: isWhole, neighbours: places.map { fetchers[$0] },

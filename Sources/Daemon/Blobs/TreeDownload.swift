@@ -5,8 +5,8 @@ import Runner
 
 /// Gets the missing blobs of a file tree from other nodes, and commits it.
 ///
-/// It goes down the manifest level by level: root, pages, data. Blobs that have arrived stay staged
-/// when it fails, so the next fetch begins behind them.
+/// It walks the manifest level by level: root, pages, data. After a failure, received blobs stay
+/// staged, so the next fetch skips them.
 struct TreeDownload {
     private let tree: BlobDigest
     private let source: PeerBlobs
@@ -18,7 +18,7 @@ struct TreeDownload {
     private static let pagesAtOnceMax = 32
     /// How many missing blobs are gathered before they are fetched.
     private static let batchCount = 4_096
-    /// Fewer blobs all come from the holder, in less time than it takes to find other sources.
+    /// With fewer blobs than this, fetching all from the holder is faster than finding other peers.
     private static let sharedCountMin = 3
 
     init(

@@ -4,7 +4,7 @@ import Glibc
 import Model
 import NodeIO
 
-/// Runs the program `daemon` with this process's arguments; returns when it has done what they ask for.
+/// Runs the `daemon` program with this process's arguments until the command finishes.
 package func runDaemon() async {
     await DaemonCommand.main()
 }
@@ -35,7 +35,7 @@ struct DaemonCommand: AsyncParsableCommand {
 
     static func main() async {
         signal(SIGPIPE, SIG_IGN)
-        // A parent may have left it ignored, and the kernel would then drop children's exit codes.
+        // If a parent left SIGCHLD ignored, the kernel would discard children's exit codes.
         signal(SIGCHLD, SIG_DFL)
         do {
             var command = try parseAsRoot()

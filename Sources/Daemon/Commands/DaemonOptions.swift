@@ -3,11 +3,11 @@ import ControlAPI
 
 /// Command-line options that are declared by rows of `DaemonOptionTable`.
 ///
-/// ArgumentParser finds a type's options in its mirror, and hands their values to its decoder. Both
-/// follow `flags` here, in place of a stored property for each option.
+/// ArgumentParser finds options by reflection and sets them through `Decodable`. Here the mirror
+/// and the decoder are both generated from `flags`, instead of one stored property per option.
 protocol TableOptions: ParsableArguments, CustomReflectable {
     static var flags: [DaemonFlag] { get }
-    /// What was given.
+    /// The option values given on the command line.
     var given: OptionTexts { get set }
 }
 

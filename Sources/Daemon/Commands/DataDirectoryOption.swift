@@ -12,7 +12,7 @@ struct DataDirectoryOption: ParsableArguments {
         completion: .directory)
     var dataDir: String?
 
-    /// How help texts state the default.
+    /// The default data directory, as described in help texts.
     static let defaultHelp =
         "(default: $MAGPIE_DATA_DIR; else for root the one in /etc/default/magpie, or "
         + "/var/lib/magpie; else ~/.local/share/magpie)"
@@ -23,7 +23,7 @@ struct DataDirectoryOption: ParsableArguments {
     /// The API of the daemon that runs in this directory.
     var api: LocalAPI { LocalAPI(dataDirectory: Self.path(dataDir) { $0.runningDirectory() }) }
 
-    /// The absolute path, with the default applied; `ofService` picks the directory for root.
+    /// The data directory's absolute path; `ofService` picks the default for root.
     static func path(
         _ wanted: String?, ofService: (ServiceFile) -> String = \.dataDirectory
     ) -> String {

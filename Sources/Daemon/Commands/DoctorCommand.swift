@@ -53,7 +53,7 @@ struct DoctorCommand: AsyncParsableCommand {
         let (directory, service) = (
             isReplaced ? LocalFolder.path : dataDirectory.path, ServiceFile()
         )
-        // The service's node is examined with the service's options.
+        // When checking the system service's node, use the service's options.
         let inherited = directory == service.dataDirectory ? service.variables : [:]
         let variables = DaemonSettings.environment(
             inherited.merging(ProcessInfo.processInfo.environment) { $1 })

@@ -13,7 +13,7 @@ import NodeIO
 /// could not be reached.
 struct LocalAPI {
     let dataDirectory: String
-    /// Another socket than the one in that directory.
+    /// A socket path to use instead of the data directory's socket.
     var socket: String?
 
     /// The longest path of a Unix socket, including the terminating zero byte.
@@ -70,7 +70,7 @@ struct LocalAPI {
 
     func rotateKey() async throws { try await send(.POST, APIPaths.keyRotation) }
 
-    /// Returns `nil` if the daemon is of an earlier version, which does not say what it did.
+    /// Forces a new quorum; `nil` if the daemon is too old to report the outcome.
     func recoverLock() async throws -> RecoveryView? {
         let body = try await send(.POST, APIPaths.lockRecovery)
         return try? decode(body) as RecoveryView

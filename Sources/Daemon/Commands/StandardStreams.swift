@@ -24,7 +24,7 @@ enum StandardError {
 
     static func line(_ text: String) { Stream.write(text + "\n", to: .errors) }
 
-    /// The same for any thread: a pipe would mix the long lines of several.
+    /// Writes a line under a lock, since a pipe would interleave long lines from several threads.
     static func logLine(_ text: String) { logLock.withLock { _ in line(text) } }
 }
 

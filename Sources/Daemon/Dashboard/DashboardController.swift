@@ -12,7 +12,7 @@ struct DashboardController: Sendable {
     private let scanner: TableScanner
     private let replies: SharedReplies
 
-    /// How long an overview waits for peers that it has just asked and has no reading of.
+    /// How long an overview waits for the first usage readings from peers.
     private static let useAnswerWait: Duration = .milliseconds(150)
     /// The valid numbers of attempts in a timeline, and of cells in an array's map.
     private static let itemCounts = 1...10_000
@@ -55,7 +55,7 @@ struct DashboardController: Sendable {
                 nodes: views.withoutReplaced.sorted { $0.precedes($1) }))
     }
 
-    /// What each node's tasks use; nothing if this node is not a member.
+    /// The resources that each node's tasks use; empty if this node is not a member.
     private func measuredUses(mayWait: Bool = true) async throws -> [NodeID: Resources] {
         guard case .nodeUse(let uses, let awaitsAnswers) = try await driver.request(.nodeUse)
         else { return [:] }

@@ -46,9 +46,9 @@ struct DashboardFile: Sendable {
         APIRoute(.get, path, .anyone) { _ in { try response(for: name, to: $0.request) } }
     }
 
-    /// A file, or 304 if the browser has it.
+    /// Responds with a file, or with 304 if the browser has cached it.
     ///
-    /// Browsers ask each time, so an upgrade shows at once.
+    /// Browsers revalidate each time, so an upgrade shows at once.
     private static func response(for name: String, to request: Request) throws -> Response {
         guard let file = all[name] else { throw HTTPError(.notFound) }
         var headers: HTTPFields = [

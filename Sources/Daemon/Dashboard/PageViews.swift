@@ -62,7 +62,7 @@ struct TimelineView: Encodable {
 }
 
 extension [String] {
-    /// How much of its command names a task that has no name, in Unicode scalars.
+    /// How many Unicode scalars of the command are shown for a task without a name.
     private static let commandLengthMax = 80
 
     /// The start of a command, as one line.
@@ -112,7 +112,7 @@ struct UseHistoryView: Encodable {
         let attempt: Int?
         var intervalSeconds: Int?
         var samples: [Sample] = []
-        /// Why the node has not said.
+        /// Why the node returned no samples.
         var unavailable: String?
 
         enum CodingKeys: String, CodingKey {

@@ -8,7 +8,7 @@ final class QueueHistory: Sendable {
     /// The longest time that is kept, in seconds.
     static let rangeSecondsMax = 86_400
 
-    /// The last 16 minutes, 4 hours and 24 hours; the driver samples every 2 s.
+    /// Tiers for the last 16 minutes, 4 hours and 24 hours; the driver samples every 2 s.
     private let series = Mutex(TieredSeries<QueueLength>(intervalsSeconds: [2, 30, 180]))
 
     /// Adds a sample.
@@ -22,7 +22,7 @@ final class QueueHistory: Sendable {
         }
     }
 
-    /// The samples of the last `seconds`, from the finest tier that reaches so far.
+    /// The samples of the last `seconds`, from the finest tier that covers them.
     func view(ofLast seconds: Double, at now: WallTime) -> QueueHistoryView {
         let start = WallTime(milliseconds: now.milliseconds - Int64(seconds * 1_000))
         let tier = series.withLock { $0.samples(from: start, to: now) }

@@ -2,17 +2,17 @@ import Hummingbird
 import Model
 import Synchronization
 
-/// Gives all who ask the same question within a short time one computation's result.
+/// A short-lived cache that lets concurrent requests for a key share one computation.
 final class SharedResults<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     private let results = Mutex<[Key: Task<Value, any Error>]>([:])
     private let lifetimeMin: Duration
 
-    /// How many questions are shared at a time; further ones are computed for each asker.
+    /// The maximum number of cached keys; further keys are computed for each request.
     static var countMax: Int { 64 }
-    /// A slow result is kept four times as long as it took, but no longer than this.
+    /// A result is cached for four times as long as it took to compute, up to this limit.
     private static var lifetimeMax: Duration { .seconds(10) }
 
-    /// `lifetimeMin` counts from the question; by default a page that polls each second sees news.
+    /// `lifetimeMin` counts from the request; the default lets 1 s polls see fresh data.
     init(lifetimeMin: Duration = .milliseconds(900)) {
         self.lifetimeMin = lifetimeMin
     }
@@ -41,11 +41,11 @@ final class SharedResults<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     }
 }
 
-/// Replies in JSON, by the route and parameters that they answer.
+/// Cached JSON replies, keyed by route and parameters.
 typealias SharedReplies = SharedResults<[String?], ByteBuffer>
 
 extension SharedReplies {
-    /// Answers with JSON that is computed once for all who ask with this key at about the same time.
+    /// Responds with JSON that is computed once for near-simultaneous requests with this key.
     func response(
         _ key: String?..., encode: @escaping @Sendable () async throws -> ByteBuffer
     ) async throws -> Response {

@@ -9,7 +9,7 @@ import Synchronization
 final class TableScanner: Sendable {
     private let driver: NodeDriver
     private let queue = DispatchQueue(label: "magpie.scans")
-    /// The scan that was asked for last, and how many have not finished.
+    /// The last scan in the queue, and the number of unfinished scans.
     private let line = Mutex<(last: Task<Void, Never>?, count: Int)>((nil, 0))
 
     /// How many scans wait at most.
@@ -19,7 +19,7 @@ final class TableScanner: Sendable {
         self.driver = driver
     }
 
-    /// Waits for its turn, calls `take` on the node's thread, and then `scan` away from it.
+    /// Waits its turn, runs `take` on the node's thread, and then `scan` on the scan thread.
     func run<Snapshot: Sendable, Value: Sendable>(
         on take: @escaping @Sendable (Node) -> Snapshot,
         _ scan: @escaping @Sendable (Snapshot) throws -> Value

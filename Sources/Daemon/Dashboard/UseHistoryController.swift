@@ -9,7 +9,7 @@ struct UseHistoryController: Sendable {
     private let finder: TaskFinder
     private let nodes: NodeController
 
-    /// How many of a task's attempts one reply has; the newest.
+    /// The maximum number of attempts in one reply; the newest are included.
     static let attemptsMax = 16
 
     init(_ driver: NodeDriver, _ finder: TaskFinder, _ nodes: NodeController) {
@@ -28,7 +28,7 @@ struct UseHistoryController: Sendable {
         let task = try await status(context)
         let started = task.attempts.filter { $0.started != nil }
         let shown = started.suffix(Self.attemptsMax)
-        // All at once, since each silent node takes its time.
+        // Query concurrently, since each unreachable node costs a timeout.
         let all = try await withThrowingTaskGroup(of: (Int, UseHistoryView.Series).self) { group in
             for (position, attempt) in shown.enumerated() {
                 let container = ContainerID(task: task.id, token: attempt.token)
@@ -46,7 +46,7 @@ struct UseHistoryController: Sendable {
         return try .json(UseHistoryView(series: all, omitted: started.count - shown.count))
     }
 
-    /// The task whose containers were measured: for a member, its chunk.
+    /// The task whose containers were measured; for an array member, that is its chunk.
     private func status(_ context: APIContext) async throws -> TaskStatus {
         switch try await finder.subject(of: context) {
         case .task(let id):
@@ -63,7 +63,7 @@ struct UseHistoryController: Sendable {
         }
     }
 
-    /// One node's answer; if it has none, the series says why, and the others still count.
+    /// Fetches one node's history; a refusal is recorded in the series instead of thrown.
     private func series(
         _ query: UseQuery, from node: NodeID, named name: String, attempt: Int?
     ) async throws -> UseHistoryView.Series {

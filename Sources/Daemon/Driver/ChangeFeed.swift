@@ -2,43 +2,43 @@ import Cluster
 import Model
 import NIOCore
 
-/// Those who wait for a task to change, and those who follow all changes.
+/// Notifies watchers, which wait for certain tasks to change, and followers (event streams).
 ///
 /// Everything happens on the driver's event loop.
 final class ChangeFeed: @unchecked Sendable {
     /// The recent changes, from which event streams read.
     private(set) var buffer = EventBuffer()
-    /// How many keep-alives were due so far.
+    /// The number of keep-alive intervals elapsed so far.
     private(set) var keepAliveCount = 0
 
     private let loop: any EventLoop
     private var watchers: [TaskID: [UInt64: EventLoopPromise<Void>]] = [:]
     private var followers: [UInt64: AsyncStream<Void>.Continuation] = [:]
-    /// For how many more keep-alive intervals changes are kept without a follower.
+    /// How many more keep-alive intervals the buffer keeps changes while no stream is open.
     private var lingerCount = 0
-    /// The arrays that were announced a moment ago, each with the announcement that waits, if any.
+    /// Arrays announced within `arrayInterval`, each with its deferred announcement, if any.
     private var paced: [TaskID: (() -> Void)?] = [:]
     private var lastNumber: UInt64 = 0
 
-    /// The least time between two announcements of a running array, which may change with each chunk.
+    /// The minimum time between announcements of an array, which may change with each chunk.
     private static let arrayInterval: TimeAmount = .milliseconds(200)
-    /// How many event streams are open at a time.
+    /// The maximum number of open event streams.
     static let followersMax = 1_024
-    /// For how many keep-alive intervals after the last stream has closed it can resume: 5 minutes.
+    /// How many keep-alive intervals (5 minutes) resuming works after the last stream has closed.
     ///
-    /// After that, changes are not described, so a node that nobody follows pays nothing for them.
+    /// After that, changes are not recorded, so a node without streams pays nothing for them.
     static let lingerCountMax = 30
 
     init(loop: any EventLoop) {
         self.loop = loop
     }
 
-    /// Makes event IDs name this node; call it before the first change.
+    /// Sets the node ID that prefixes event IDs; call it before the first change.
     func start(node: NodeID) { buffer = EventBuffer(node: "\(node)") }
 
     var followerCount: Int { followers.count }
 
-    /// Whether anybody would learn of a change.
+    /// Whether there is a watcher, or an event stream that is open or may resume.
     var hasListeners: Bool { !watchers.isEmpty || lingerCount > 0 }
 
     /// Completes when one of some tasks changes, or the time is up.
@@ -76,12 +76,12 @@ final class ChangeFeed: @unchecked Sendable {
         return stream
     }
 
-    /// Wakes those who wait for a task.
+    /// Wakes the watchers that wait for a task to change.
     func wakeWatchers(of id: TaskID) {
         for promise in (watchers.removeValue(forKey: id) ?? [:]).values { promise.succeed() }
     }
 
-    /// Announces a change of an array at once, or together with the next ones; its end never waits.
+    /// Throttles an array's announcements to one per `arrayInterval`; its end is never delayed.
     func pace(_ id: TaskID, isEnd: Bool, _ announce: @escaping () -> Void) {
         if paced[id] == nil {
             _ = loop.scheduleTask(in: ChangeFeed.arrayInterval) { [self] in
@@ -97,7 +97,7 @@ final class ChangeFeed: @unchecked Sendable {
         announce()
     }
 
-    /// Tells all followers of a change, which is described only if somebody may read it.
+    /// Sends a change to all streams; `describe` is called only if a stream is open or may resume.
     func publish(_ describe: () -> EventBuffer.Content?) {
         guard lingerCount > 0 else { return buffer.skip() }
         guard let event = describe() else { return }

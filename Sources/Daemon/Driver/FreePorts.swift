@@ -1,11 +1,11 @@
 import Glibc
 
-/// Finds the TCP port at which the ranks of a task meet.
+/// Finds a free TCP port for the rendezvous of a task's ranks.
 struct FreePorts {
-    /// Below the ports that Linux gives to outgoing connections, which could take one at any time.
+    /// Below Linux's ephemeral ports, which an outgoing connection could take at any time.
     static let range: Range<UInt16> = 20_000..<29_000
 
-    /// Ports go round, so that a task which has not bound its own yet shares it with no later one.
+    /// Ports are assigned round-robin, so a port that is not bound yet is not given out twice.
     private var last = UInt16.random(in: FreePorts.range)
 
     /// The next port that nobody has bound; `nil` if there is none.

@@ -3,11 +3,11 @@ import ControlAPI
 import Model
 
 extension NodeDriver {
-    /// How often, and how long apart, answers are looked for; a round asks 100 peers, about once a second.
+    /// How many times to poll for GPU readings per 100 peers, which take about a second to query.
     private static let gpuLooksMax = 20
     private static let gpuLookInterval: Duration = .milliseconds(50)
 
-    /// The GPUs of each node that has answered; waits for the `wanted` ones that have some.
+    /// Each node's reported GPUs, after a short wait for the `wanted` nodes that have GPUs.
     func gpus(awaiting wanted: (NodeStatus) -> Bool = { _ in true }) async throws -> [NodeID:
         [GPUView]]
     {
@@ -34,7 +34,7 @@ extension Node {
         }
     }
 
-    /// A chunk goes by its first member, and a rank by its task.
+    /// The ID shown to users: a chunk's first member, or a rank's owning task.
     func shownID(of task: TaskID) -> String {
         let spec = spec(of: task)
         guard let chunk = spec?.chunk, let index = chunk.indices.first else {

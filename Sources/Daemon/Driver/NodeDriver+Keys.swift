@@ -4,9 +4,9 @@ import Logging
 import Model
 import NodeIO
 
-/// The node's key, renewed while it runs.
+/// Key rotation while the node runs.
 extension NodeDriver {
-    /// The key that is to take the place of the present one; on disk before it is used.
+    /// Generates the node's next key, which is saved to disk before it is used.
     func nextKey() async throws -> NodeKey {
         do {
             return try KeyFiles(path: dataDirectory).drawNextKey()
@@ -17,14 +17,14 @@ extension NodeDriver {
         }
     }
 
-    /// The node speaks under this key now, on streams too.
+    /// Makes this the node's current key, on disk and for TLS streams.
     func keep(_ key: PublicKey) {
         let files = KeyFiles(path: dataDirectory)
         do {
             try files.keep(key)
             logger.info("key rotated", metadata: ["key": "\(key.id)"])
         } catch {
-            // The next start finds both, and the database says which of them counts.
+            // The next start finds both key files, and the database says which is current.
             logger.error(
                 "could not replace the old key file; the next start uses the new key: \(error)")
         }

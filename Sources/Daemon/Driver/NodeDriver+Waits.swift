@@ -3,7 +3,7 @@ import Model
 
 /// Waiting for answers, tasks and chunks.
 extension NodeDriver {
-    /// Asks the node, notes question and answer in `audit`, and throws a refusal.
+    /// Sends a request to the core and records it and the reply in `audit`; throws if refused.
     @discardableResult
     func ask(_ question: NodeRequest, audit: AuditEntry?) async throws -> NodeReply {
         let reply = try await request(question)
@@ -17,10 +17,10 @@ extension NodeDriver {
         }
     }
 
-    /// Waits until a task fulfils a condition, or the time is up; returns the task as it is then.
+    /// Waits until a task meets a condition or the timeout expires, and returns its status.
     ///
-    /// - Returns: `nil` when the node knows no such task: who asked may take that for final.
-    /// - Throws: `CancellationError` when the node does not live yet, or no more.
+    /// - Returns: `nil` if the node knows no such task; callers may treat that as final.
+    /// - Throws: `CancellationError` if the node has not started or has stopped.
     func task(
         _ id: TaskID, waitAtMost limit: Duration,
         until condition: @escaping @Sendable (TaskStatus) -> Bool
@@ -31,7 +31,7 @@ extension NodeDriver {
         }
     }
 
-    /// The same for a chunk, whose result may arrive in its own row or with its array.
+    /// Waits for a chunk to meet a condition; its result may arrive in its row or its array's.
     func chunk(
         _ id: ChunkID, waitAtMost limit: Duration,
         until condition: @escaping @Sendable (TaskStatus) -> Bool
@@ -42,7 +42,7 @@ extension NodeDriver {
         }
     }
 
-    /// A chunk of an array that was found a moment ago.
+    /// The status of a chunk; throws if its array was removed since the lookup.
     func chunk(_ id: ChunkID) async throws -> TaskStatus {
         guard let chunk = try await read({ $0.chunk(id) }) else {
             throw Refusal.removed(id.array)

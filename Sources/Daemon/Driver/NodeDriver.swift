@@ -10,9 +10,9 @@ import NIOCore
 import NodeIO
 import Runner
 
-/// The interpreter of the core for the real world: hands it events, performs its effects, decides nothing.
+/// The daemon's driver: passes events to the core and performs its effects, deciding nothing.
 ///
-/// Everything here happens on one event loop; the core is touched by nobody else.
+/// Everything here happens on one event loop; no other code touches the core.
 final class NodeDriver: @unchecked Sendable {
     private let loop: any EventLoop
     let transport: Transport
@@ -37,24 +37,24 @@ final class NodeDriver: @unchecked Sendable {
     private var outsideLoad = 0.0
     private var ports = FreePorts()
     private let changes: ChangeFeed
-    /// The task whose rank has just changed; the core reports that as its change too, which is no event.
+    /// The task whose rank just changed; the core reports that task next, which is not published.
     private var rankOwner: TaskID?
     private var journal: NodeJournal
     private let backgroundLog = BackgroundLog()
-    /// Runs `blobs` while the node lives.
+    /// Runs `blobs` until the node stops.
     private var blobTask: Task<Void, Never>?
-    /// The membership view, once an effect of the present event has asked for it.
+    /// The member list, cached while the current event's effects are performed.
     private var knownMembers: [NodeStatus]?
-    /// The members' names, likewise.
+    /// The members' names, cached for the current event.
     private var knownNames: MemberNames?
-    /// Called once the node has left its cluster, or must not go on.
+    /// Called once the node has left its cluster, or the core has requested a stop.
     private var endHandler: (@Sendable () -> Void)?
-    /// Why the node must not go on, if so.
+    /// Why the core requested a stop, if it did.
     private var stopReason: String?
 
-    /// How often a stream of events says something even when nothing happens.
+    /// The keep-alive interval of event streams.
     private static let silenceMax: TimeAmount = .nanoseconds(APIPaths.silenceMax.nanoseconds)
-    /// How long the answer to whoever asked a node to leave has to go out before the daemon ends.
+    /// How long the daemon waits before exiting, so that the reply to `leave` is sent.
     private static let lastAnswerTime: TimeAmount = .milliseconds(500)
 
     init(
@@ -76,16 +76,16 @@ final class NodeDriver: @unchecked Sendable {
         self.logger = logger
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Builds the root file system of tasks without an image in the background, and logs what it lacks.
+    /// Builds the root file system for imageless tasks in the background, and logs what it lacks.
     func prepareHostRoot() {
         DispatchQueue.global().async { [runner, logger] in
             if let notice = runner?.describeHostRoot() { logger.info("\(notice)") }
         }
     }
 
-    /// Brings the node to life; events flow from now on.
+    /// Starts the node, its timers and the delivery of events.
     func start(_ node: Node, store: DurableStore, api: APIServer? = nil, gpus: [GPUReading] = [])
         async throws
     {
@@ -127,7 +127,7 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// Stops waking the node; nothing is handled any more.
+    /// Stops the node; pending requests fail, and later events are ignored.
     func stop() async {
         try? await loop.submit { [self] in
             wake?.task.cancel()
@@ -142,7 +142,7 @@ final class NodeDriver: @unchecked Sendable {
         await backgroundLog.flush()
     }
 
-    /// Sets what happens once the node has left its cluster, or must not go on.
+    /// Sets the handler for when the node has left its cluster or the core requests a stop.
     func onEnd(_ handler: @escaping @Sendable () -> Void) {
         loop.execute { [self] in
             endHandler = handler
@@ -150,13 +150,13 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// Why the node must not go on; `nil` when it may.
+    /// The reason why the core requested a stop; `nil` if it did not.
     func failure() async -> StartFailure? {
         let reason = try? await loop.submit { [self] in stopReason }.get()
         return reason.flatMap { $0 }.map { StartFailure($0) }
     }
 
-    /// The clock of the core: goes on while the machine sleeps.
+    /// The core's monotonic clock, which keeps counting while the machine is suspended.
     static var now: Instant { Instant(nanoseconds: magpie_boottime()) }
 
     static var wallTime: WallTime {
@@ -165,11 +165,11 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Events in
 
-    /// What the transport asks and tells.
+    /// The callbacks that the transport uses to reach the node.
     var hooks: TransportHooks {
         TransportHooks(
             receive: { [self] in handle(.received($0, from: $1, via: $2)) },
-            // Before the node lives and after its end nobody has anything to say to it.
+            // Accept no frames before the node has started or after it has stopped.
             standing: { [self] in
                 let key = $0
                 return node?.ask { $0.standing(ofKey: key) }
@@ -179,7 +179,7 @@ final class NodeDriver: @unchecked Sendable {
             ended: { [self] in handle(.streamEnded($0)) })
     }
 
-    /// The store tells about writes; from its own thread.
+    /// Reports completed or failed disk writes to the core; called on the store's thread.
     func persisted(_ answer: WriteQueue.Answer) {
         loop.execute { [self] in
             answer.deliver(
@@ -192,7 +192,7 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// Asks the node; answers when it does.
+    /// Sends a request to the core and waits for its reply.
     func request(_ request: NodeRequest) async throws -> NodeReply {
         try await loop.flatSubmit { [self] in
             lastRequest += 1
@@ -205,13 +205,13 @@ final class NodeDriver: @unchecked Sendable {
             replies[id] = promise
             if case .leave = request { endDaemon(after: promise.futureResult) }
             handle(.request(id, request))
-            // Such a request may wait for the next reading of the clock.
+            // A schedule request may wait for the next clock reading, so send one now.
             if case .schedule = request { handle(.wallClock(NodeDriver.wallTime)) }
             return promise.futureResult
         }.get()
     }
 
-    /// Ends the daemon once the node has answered that it is out: its goodbye has had its time.
+    /// Stops the daemon once the core accepts `leave`, by when its leave message has been sent.
     private func endDaemon(after leaving: EventLoopFuture<NodeReply>) {
         leaving.assumeIsolated().whenSuccess { [self] reply in
             guard case .accepted = reply else { return }
@@ -219,7 +219,7 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// Images have left the store.
+    /// Reports to the core that images were removed from the store.
     func dropped(_ images: [ImageDigest]) {
         loop.execute { [self] in
             for image in images { handle(.image(.dropped(image))) }
@@ -234,7 +234,7 @@ final class NodeDriver: @unchecked Sendable {
         }.get()
     }
 
-    /// Queues an event for the node, from any thread; never within the handling of another one.
+    /// Queues an event for the core from any thread, so that event handling is never reentrant.
     @Sendable func report(_ event: NodeEvent) {
         loop.execute { [self] in handle(event) }
     }
@@ -367,7 +367,7 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// The membership view, made once for all effects of an event.
+    /// The member list, computed once for all effects of an event.
     private var members: [NodeStatus] {
         let nodes = knownMembers ?? node?.ask { $0.nodes(at: NodeDriver.now) } ?? []
         knownMembers = nodes
@@ -392,10 +392,9 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Watching
 
-    /// Reads a value again after each change of the tasks that `look` names with it, until it names
-    /// none or the time is up.
+    /// Reruns `look` after each change of a task it awaits, until it awaits none or times out.
     ///
-    /// - Throws: `CancellationError` when the node does not live yet, or no more.
+    /// - Throws: `CancellationError` if the node has not started or has stopped.
     func watch<Value: Sendable>(
         atMost limit: Duration, _ look: @escaping @Sendable (Node) -> (Value, awaited: [TaskID])
     ) async throws -> Value {
@@ -428,10 +427,10 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: The machine
 
-    /// How the cache of unpacked trees is doing; a node that runs no tasks has none.
+    /// The usage of the cache of unpacked trees; zero on a node that runs no tasks.
     var unpackedUsage: UnpackedUsage { runner?.unpackedUsage ?? UnpackedUsage(budgetBytes: 0) }
 
-    /// Sets what the next reports of the machine say about other programs.
+    /// Sets the load from other programs, which the next pressure reports include.
     func set(outsideLoad load: Double) { loop.execute { [self] in outsideLoad = load } }
 
     private var pressure: MachinePressure {
@@ -443,7 +442,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 }
 
-/// Moves a value that is not used any more where it came from.
+/// Moves a non-`Sendable` value to another thread; the sender must not use it afterwards.
 struct UnsafeTransfer<Value>: @unchecked Sendable {
     let value: Value
 

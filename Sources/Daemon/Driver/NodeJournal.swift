@@ -10,7 +10,7 @@ struct NodeJournal {
     private(set) var stageTimes: [AttemptStage: DurationHistogram] = [:]
 
     private let logger: Logger
-    /// Who led the lock when that was logged last.
+    /// The lock leader that was last logged.
     private var lastLeader: NodeID?
 
     init(logger: Logger) {

@@ -2,10 +2,10 @@ import Cluster
 import ControlAPI
 import Model
 
-/// The newest changes of tasks and nodes, numbered, from which all event streams read.
+/// A ring buffer of the newest task and node changes, from which all event streams read.
 ///
-/// A stream is only a position in it, so a slow reader costs no memory, and a new connection can go on
-/// where an earlier one ended.
+/// A stream is only a position in it, so a slow reader costs no memory, and a new connection can
+/// resume where an earlier one ended.
 struct EventBuffer {
     /// What a stream reports.
     enum Content: Sendable {
@@ -13,11 +13,11 @@ struct EventBuffer {
         case member(NodeStatus)
         /// Events before this one may be missing.
         case gap(EventGap)
-        /// Shows that the node lives, and reveals a reader that went away.
+        /// Shows that the node is alive, and detects a disconnected reader.
         case keepAlive
     }
 
-    /// An event, and the ID after which a reader that has it resumes.
+    /// An event, with the ID that a reader uses to resume after it.
     struct Event: Sendable {
         let id: String
         let content: Content
@@ -42,7 +42,7 @@ struct EventBuffer {
         runPrefix = "\(nodePrefix)\(String(run, radix: 16))-"
     }
 
-    /// Keeps an event, in place of the oldest if there is no room.
+    /// Appends an event, overwriting the oldest if the buffer is full.
     mutating func append(_ content: Content) {
         newest += 1
         guard ring.count == Self.countMax else { return ring.append(content) }
@@ -74,7 +74,7 @@ struct EventBuffer {
         return (number, nil)
     }
 
-    /// The next events after a position, which it advances; a gap comes first if some are gone.
+    /// Reads the events after `position` and advances it; starts with a gap if some were lost.
     func read(after position: inout UInt64) -> [Event] {
         var events: [Event] = []
         let dropped = newest - UInt64(ring.count)

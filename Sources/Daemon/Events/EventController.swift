@@ -9,7 +9,7 @@ struct EventController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// How often the events of a member look at the log of a chunk that it shares.
+    /// How often an array member's stream polls the log of a chunk shared with other members.
     private static let memberPollInterval: Duration = .seconds(2)
     private static let keepAlive = ByteBuffer(string: ": \n\n")
 
@@ -27,7 +27,7 @@ struct EventController: Sendable {
         }
     }
 
-    /// The task as it is, then each change of it, until it has ended for good.
+    /// Streams a task's current state and then each change, until its state is final.
     func task(_ context: APIContext) async throws -> Response {
         let (lastID, caller) = (context.request.lastEventID, context.caller)
         switch try await finder.subject(of: context) {
@@ -104,7 +104,7 @@ struct EventController: Sendable {
                     break batch
                 case .keepAlive:
                     try await send(event)
-                    // No event follows for a task that is collected, or had ended before the resume.
+                    // No event will come if the task was collected, or ended before the resume.
                     let isOver = try await driver.read {
                         reader.isAtPresent && $0.task(id)?.isFinal != false
                     }
@@ -120,7 +120,7 @@ struct EventController: Sendable {
         _ body: @escaping @Sendable (Response.Write) async throws -> Void
     ) -> Response {
         var response = Response { write in
-            // The answer's head goes out at once, not with the first change.
+            // Send the response headers now, not with the first change.
             try await write(ByteBuffer(string: ": magpie\n\n"))
             try await body(write)
         }
@@ -139,7 +139,7 @@ extension Request {
 }
 
 extension EventBuffer.Event {
-    /// How a change looks in a stream of events.
+    /// Encodes this event as a server-sent event.
     fileprivate func bytes(for caller: Caller) throws -> ByteBuffer {
         switch content {
         case .task(let task):

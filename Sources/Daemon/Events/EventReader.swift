@@ -5,11 +5,11 @@ import NIOCore
 
 /// One open event stream: a position in the feed's buffer.
 ///
-/// The feed forgets it when it is released. Its state is touched only on the driver's event loop.
+/// It unsubscribes when deallocated. Its state is touched only on the driver's event loop.
 final class EventReader: @unchecked Sendable {
     private let feed: ChangeFeed
     private let loop: any EventLoop
-    /// Has an element when there may be more to read, and ends with the node.
+    /// Yields when there may be more to read, and finishes when the node stops.
     private let wakeUps: AsyncStream<Void>
     private var position: UInt64
     private var keepAliveCount: Int

@@ -8,7 +8,7 @@ import NIOCore
 import NIOHTTP1
 import NodeIO
 
-/// Turns a connection to the API into one to a port of a task, by an HTTP upgrade.
+/// Upgrades an HTTP connection to a TCP tunnel to a task's port.
 struct ForwardController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
@@ -27,7 +27,7 @@ struct ForwardController: Sendable {
         }
         context.audit.note([("port", "\(port)")])
         guard context.request.headers[.upgrade]?.lowercased() == APIPaths.forwardProtocol else {
-            // Clients check their rights this way, so it is no failure in the audit log.
+            // Clients check their permissions this way, so do not audit it as a failure.
             context.audit.note([("connected", "false")])
             let body = ErrorBody(
                 code: "invalid",
@@ -54,7 +54,7 @@ struct ForwardController: Sendable {
         }
     }
 
-    /// Takes the connection away from HTTP; the response only keeps the server from closing it.
+    /// Splices the client's connection to `leg`; the response only stops the server closing it.
     private func join(_ client: any NIOCore.Channel, _ leg: ForwardService.Leg) async throws
         -> Response
     {

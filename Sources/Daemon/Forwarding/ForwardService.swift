@@ -7,13 +7,12 @@ import NodeIO
 import Runner
 import Synchronization
 
-/// Opens the connections that are forwarded to tasks, on this node or through a peer, and serves those
-/// of peers.
+/// Forwards connections to tasks on this node or a peer, and serves peers' forward requests.
 ///
-/// Each has its own TCP connection between nodes, off the node's event loop. So a slow reader holds
-/// back neither another connection nor the lock's messages.
+/// Each forward has its own TCP connection between nodes, off the node's event loop. So a slow
+/// reader delays neither other connections nor the lock's messages.
 final class ForwardService: Sendable {
-    /// A connection towards a task, not yet joined to that of its client.
+    /// A connection to a task, not yet spliced to the client's connection.
     struct Leg: Sendable {
         let channel: any NIOCore.Channel
         let end: SpliceEnd
@@ -21,23 +20,23 @@ final class ForwardService: Sendable {
 
     /// How many forwarded connections a node has at a time, relayed ones included.
     static let countMax = 1_024
-    /// How many of them go to one task.
+    /// The maximum number of forwarded connections to one task.
     static let countOfOneTaskMax = 256
 
     private let runner: ContainerRunner?
     private let transport: Transport
     private let counts = Mutex<[TaskID: Int]>([:])
 
-    /// Has the transport serve peers; it must serve blobs, and not be open yet.
+    /// Registers the forward server with the transport, which must serve blobs but not be open yet.
     init(runner: ContainerRunner?, transport: Transport) {
         self.runner = runner
         self.transport = transport
         transport.serveForwards { [weak self] in await self?.serve($0, on: $1) }
     }
 
-    /// Connects to a port of a task; the leg lives on `loop`.
+    /// Connects to a port of a task; the connection runs on `loop`.
     ///
-    /// - Throws: `ForwardReply`, or `BlobTransferError` when the task's node cannot be asked.
+    /// - Throws: `ForwardReply`, or `BlobTransferError` when the task's node is unreachable.
     func open(_ port: UInt16, of target: ForwardTarget, on loop: any EventLoop) async throws -> Leg
     {
         let request = ForwardRequest(container: target.container, port: port)

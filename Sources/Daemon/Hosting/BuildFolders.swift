@@ -7,17 +7,17 @@ struct BuildFolders {
     let layout: HostLayout
 
     private let name = DataMarks.ownBuild.description
-    /// Has a file for each build that the node or its tasks run; other hosts cannot see processes.
+    /// A folder with a file per build in use here, since other hosts cannot see our processes.
     private var uses: String { "\(layout.own)/uses" }
 
-    /// Makes this program's build the node's.
+    /// Links the running program's build as the node's current build.
     func select() throws {
         try HostLayout.write("", to: "\(uses)/\(name)")
         try link(layout.build, to: "../../builds/\(name)")
         try link("\(layout.programs)/current", to: "builds/\(name)")
     }
 
-    /// Removes the former builds that no host needs; a task needs the one that has started it.
+    /// Removes old builds that no host uses; a running task uses the build that started it.
     func prune() {
         let (running, hosts) = (DaemonProcess.programFolders(), "\(layout.programs)/hosts")
         for former in Files.names(in: uses) where former != name {
@@ -27,7 +27,7 @@ struct BuildFolders {
             let isUsed = Files.names(in: hosts).contains {
                 Files.exists("\(hosts)/\($0)/uses/\(former)")
             }
-            // Without this file, what a crash leaves counts as no build.
+            // Delete `BUILD` first, so that a half-deleted folder does not count as a build.
             if !isUsed, unlink("\(folder)/BUILD") == 0 { Files.remove(folder) }
         }
     }

@@ -5,7 +5,7 @@ import Runner
 struct CommandLinks {
     let layout: HostLayout
 
-    /// Neither replaces nor hides another program, and returns a note for each name that is taken.
+    /// Creates the links without shadowing other programs; returns a note per name skipped.
     func make() -> [String] {
         let local = URL(filePath: layout.programs).deletingLastPathComponent()
             .deletingLastPathComponent()

@@ -9,10 +9,10 @@ struct DaemonProcess {
     let id: pid_t
     private let directory: String
 
-    /// How long a daemon gets to act on a signal, as in the unit.
+    /// How long a daemon gets to exit after a signal; matches the systemd unit.
     private static let stopTimeMax: Duration = .seconds(30)
 
-    /// The number in the lock file may be stale, or another machine's: the process must hold the file.
+    /// Uses the lock file's PID, which may be stale or remote, so it must have the file open.
     init?(using directory: String) {
         let lock = Files.realPath("\(directory)/lock")
         guard let id = Files.text(lock).flatMap({ pid_t($0) }),
@@ -28,7 +28,7 @@ struct DaemonProcess {
         Set(Files.names(in: "/proc").compactMap { pid_t($0) }.map(folder(of:)))
     }
 
-    /// The folder of its program.
+    /// The folder of the daemon's executable.
     var folder: String { Self.folder(of: id) }
 
     var variables: [String: String] {
@@ -38,7 +38,7 @@ struct DaemonProcess {
     /// The options that it was started with.
     func options() throws -> OptionTexts {
         var words = Array(strings("cmdline").dropFirst())
-        // The daemon has overwritten the token.
+        // The daemon has erased the token's value from its command line.
         words.removeAll { $0 == "--token" || $0.hasPrefix("--token=") }
         let command = try? DaemonCommand.parseAsRoot(words)
         guard
@@ -54,7 +54,7 @@ struct DaemonProcess {
             variables, given: arguments.given, in: folder == "/" ? "" : folder)
     }
 
-    /// Ends the daemon; its tasks run on.
+    /// Stops the daemon; its tasks keep running.
     func stop() throws {
         guard let ending = Descriptor(process: id) else { return }
         for signal in [SIGTERM, SIGKILL] {

@@ -5,10 +5,10 @@ import Runner
 /// Deletes what a daemon has put into its data directory, and nothing else.
 struct DataEraser {
     let directory: String
-    /// The folders of volumes and the like, which an operator may have put inside.
+    /// Paths to keep, such as volumes, which an operator may have put inside the directory.
     let spared: [String]
 
-    /// A rootless node's images have files of subordinate users, which only their root may delete.
+    /// Erases from within a rootless node's user namespace, since subordinate UIDs own image files.
     func eraseAsOwner() throws {
         try? RootlessUser.enter(for: directory, arguments: Array(CommandLine.arguments.dropFirst()))
         try erase()
@@ -20,7 +20,7 @@ struct DataEraser {
             DataDirectory.isOurs(name) && name != "lost+found"
                 && !spared.contains { $0.hasPrefix("\(folder)/\(name)/") }
         }
-        // Until the end, the directory is known as a node's.
+        // Delete these last, so that a partly erased directory is still recognized as a node's.
         let last = ["state.sqlite", "node.key", "lock"]
         for name in names.filter({ !last.contains($0) }) + last {
             Files.remove("\(folder)/\(name)")

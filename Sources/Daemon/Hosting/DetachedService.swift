@@ -2,7 +2,7 @@ import OperatingSystem
 import Foundation
 import NodeIO
 
-/// The node as a process in a session of its own, which cron starts again after a reboot.
+/// Runs the node as a detached process, which cron restarts after a reboot.
 struct DetachedService: NodeService {
     private let layout: HostLayout
     private var child: Child?
@@ -26,7 +26,7 @@ struct DetachedService: NodeService {
     mutating func start() throws {
         rename(layout.log, "\(layout.log).1")
         let log = try Files.open(layout.log, O_WRONLY | O_CREAT | O_APPEND, to: "write")
-        // As under cron, nothing else of the login's environment counts.
+        // Pass only HOME from the login environment, as under cron.
         let home = "HOME=\(ProcessInfo.processInfo.environment["HOME"] ?? "/")"
         var daemon = Invocation(helper: layout.serve[0], Array(layout.serve.dropFirst()))
         daemon.environment = [Array(home.utf8)]
@@ -53,7 +53,7 @@ struct DetachedService: NodeService {
 
     func remove() {}
 
-    /// The user's table; `nil` if there is no cron, or the table cannot be read and so must stay.
+    /// The user's crontab; `nil` without cron, or if it is unreadable and so must not be changed.
     private var crontab: [String]? {
         guard let listing = try? HostTool.attempt(["crontab", "-l"]) else { return nil }
         guard listing.code == 0 else {

@@ -10,9 +10,9 @@ struct HostAgent {
     private let layout: HostLayout
     private let login: HostLogin
     private let checksFitness: Bool
-    /// What the first `inspect` has found.
+    /// The cached result of `inspect`; fitness is checked only once.
     private var inspection: (choices: NodeChoices, fitness: HostFitness?)?
-    /// The name of the join token that was made.
+    /// The name of the join token that this agent created.
     private var invitation: String?
 
     /// How long another run's agent may need to finish a change and roll it back.
@@ -72,7 +72,7 @@ struct HostAgent {
     private var group: UserGroup { UserGroup(layout: layout, user: login.user) }
     private var daemon: String { "\(DataMarks.programFolder)/daemon" }
 
-    /// Names what the answer now waits for; clients before 0.6.0 skip the line.
+    /// Prints the step that the pending reply waits for; clients before 0.6.0 skip the line.
     private func announce(_ step: String) {
         if let line = try? HostLine.encode(step) { print(line) }
         try? StandardOutput.flush()
@@ -179,7 +179,7 @@ struct HostAgent {
                 "it runs tasks that may not run again (\(NameList(lost))); wait for them with "
                     + "'client nodes drain', or add --force to lose them")
         }
-        // A daemon that was started by hand takes its flags with it.
+        // Save the options: a manually started daemon's flags are lost when it stops.
         if node.process != nil { try StoredOptions(path: layout.optionsFile).write(choices.former) }
         if leaves {
             announce("the other nodes to take over its tasks, files and votes")

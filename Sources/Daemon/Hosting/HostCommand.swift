@@ -12,15 +12,14 @@ struct HostCommand: AsyncParsableCommand {
     enum Role: String, ExpressibleByArgument {
         /// Answers the requests on standard input, up to an empty line.
         case agent
-        /// Becomes the node's daemon; this is what its service runs.
+        /// Execs the node's daemon; the node's service runs this role.
         case serve
         /// Deletes data; a process of its own, since it may have to enter a user namespace.
         case erase
     }
 
     @Argument(help: .private) var role: Role
-    /// For `agent`, what `HostLogin` holds, and perhaps `no-doctor`; for `erase`, the directory and the
-    /// paths to spare.
+    /// For `agent`: user, address, optional `no-doctor`; for `erase`: directory, paths to keep.
     @Argument(help: .private) var words: [String] = []
 
     func run() async throws {
@@ -35,7 +34,7 @@ struct HostCommand: AsyncParsableCommand {
     }
 
     private func answerRequests() async throws {
-        // A change that has begun is finished or rolled back, whatever becomes of the connection.
+        // Finish or roll back a started change even if the ssh connection drops.
         signal(SIGHUP, SIG_IGN)
         _ = StoredOptions.clearEnvironment()
         var agent = HostAgent(
@@ -52,7 +51,7 @@ struct HostCommand: AsyncParsableCommand {
     }
 }
 
-/// How ssh has reached this host.
+/// The user and address with which ssh logged in to this host.
 struct HostLogin {
     /// The user before any sudo.
     let user: String

@@ -42,14 +42,14 @@ struct HostFitness {
         report.enforced = ["cpu", "memory", "pids", "swap", "disk"].filter { limit in
             findings.contains { $0.subject == "\(limit) limits" && $0.level == .ok }
         }
-        // `up` may have seen to lingering since, and has its own remedy for it.
+        // `up` may have enabled systemd lingering since, and reports its own remedy.
         var settled = ["logging out"]
         if geteuid() != 0, report.node?.limits == true {
             report.enforced = ["cpu", "memory", "pids", "swap"]
             settled += ["limits", "outages"]
         }
         if options["default-on-partition"] == ["wait"] { settled.append("outages") }
-        // The software may have been added since.
+        // `--software-dir` may have been added since the doctor ran.
         if options["software-dir"] != nil { settled.append("software") }
         report.remedies += findings.filter { $0.level == .warning && !settled.contains($0.subject) }
             .map(Self.sentence)

@@ -11,17 +11,17 @@ struct HostLayout {
 
     /// Holds `builds`, `current` and `hosts`; hosts with one home folder share it.
     var programs: String { isRoot ? "/opt/magpie" : user.programs }
-    /// What belongs to this host alone.
+    /// The folder for this host's own files.
     var own: String { "\(programs)/hosts/\(isRoot ? "local" : host.name)" }
     /// A link to the build that this host's node runs.
     var build: String { "\(own)/build" }
     var optionsFile: String { isRoot ? ServiceFile.path : user.optionsFile }
-    /// The daemon's output where systemd does not take it.
+    /// The daemon's log file when not run by systemd.
     var log: String { "\(own)/daemon.log" }
     /// The command that runs the node.
     var serve: [String] { ["\(build)/daemon", "host", "serve"] }
 
-    /// Something outside these folders that was made for the node, and goes with it.
+    /// A system change made for the node, and undone when it is deleted.
     enum Addition: String {
         case group, linger
     }
@@ -30,7 +30,7 @@ struct HostLayout {
 
     func hasMade(_ addition: Addition) -> Bool { Files.exists("\(own)/made-\(addition)") }
 
-    /// Replaces a file in one step, and makes its folder.
+    /// Atomically replaces a file, creating its folder.
     static func write(_ text: String, to path: String, mode: mode_t = 0o600) throws {
         try Files.makeDirectory((path as NSString).deletingLastPathComponent, mode: 0o755)
         do {

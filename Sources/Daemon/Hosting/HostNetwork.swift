@@ -5,7 +5,7 @@ import Runner
 
 /// What `client cluster up` learns about the network from one host.
 enum HostNetwork {
-    /// Those of the addresses that cannot be reached from here.
+    /// Returns the addresses that this host cannot reach.
     static func blocked(among addresses: [String]) async -> [String] {
         var blocked: [String] = []
         for text in addresses {
@@ -18,7 +18,7 @@ enum HostNetwork {
         return blocked
     }
 
-    /// Adds the host's addresses and its firewall; a node that has lost an address of its own choice needs a restart.
+    /// Reports addresses and firewall, and flags a restart if an auto-chosen address is gone.
     static func describe(in report: inout HostReport) {
         report.addresses = NetworkInterface.all.filter { $0.ip.count == 4 }.map {
             PeerAddress(ip: $0.ip, port: 0)

@@ -22,7 +22,7 @@ struct HostObserver {
         }
         var report = HostReport()
         await LocalNode(directory: file.dataDirectory, socket: socket).describeCluster(in: &report)
-        // Users are not told the cluster's ID.
+        // The API hides the cluster's ID from users.
         (report.cluster, report.build, report.isRunning) = (
             "", DataMarks.ownBuild, report.health != nil
         )

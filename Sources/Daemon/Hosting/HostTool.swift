@@ -4,7 +4,7 @@ import NodeIO
 
 /// Runs the host's own programs, such as `systemctl`.
 enum HostTool {
-    /// A daemon finds the same programs, whether ssh, sudo, cron or systemd has started it.
+    /// A fixed PATH, the same whether ssh, sudo, cron or systemd started the daemon.
     private static let folders = Programs.usualPath.split(separator: ":")
 
     static func find(_ name: String) -> String? {

@@ -5,10 +5,10 @@ import Model
 import NodeIO
 import Runner
 
-/// What a data directory and its daemon say about their node.
+/// Inspects a node through its data directory and daemon.
 struct LocalNode {
     let directory: String
-    /// The socket for users, if the directory is closed to this one.
+    /// The user socket, if this user cannot enter the data directory.
     var socket: String?
 
     /// A daemon that takes longer to answer counts as hung.
@@ -31,7 +31,7 @@ struct LocalNode {
             of: NodeKey(seed: keys.seed()))
     }
 
-    /// Whether a member knows no other.
+    /// Whether the node knows no other member.
     var isAlone: Bool {
         let known = try? KnownAddresses(
             DurableStore.peek(at: .membership, path: "\(directory)/state.sqlite"),
@@ -39,7 +39,7 @@ struct LocalNode {
         return known?.others.isEmpty ?? false
     }
 
-    /// Fills in who the node is, and what its daemon sees.
+    /// Adds the node's identity and the cluster's state to the report.
     func describe(in report: inout HostReport) async throws {
         report.dataDirectory = directory
         report.isRunning = process != nil
@@ -52,7 +52,7 @@ struct LocalNode {
             ?? report.node.map { BuildStamp(version: $0.version) }
     }
 
-    /// Fills in what the daemon sees.
+    /// Adds members and health, as the daemon reports them.
     func describeCluster(in report: inout HostReport) async {
         report.members = await read(APIPaths.nodes).flatMap(HostLine.decode) ?? []
         report.health = await read(APIPaths.clusterHealth).flatMap(HostLine.decode)
@@ -64,13 +64,13 @@ struct LocalNode {
         }
     }
 
-    /// Evicts the members that had this node's name and address, and says what it has done.
+    /// Evicts former members with this node's name and address, and returns notes.
     func evictPredecessors() async throws -> [String] {
         var (report, notes) = (HostReport(), [String]())
         try await describe(in: &report)
         for old in report.members
         where old.state.isMember && old.id != report.nodeID && old.name == report.node?.name {
-            // A task that waits for its node may still run, if only the node's data is gone.
+            // Evict only if it has no tasks: they may still run if only its data was lost.
             if old.address == report.node?.address, old.running == 0,
                 (try? await api.evict(old.id)) != nil
             {
@@ -85,7 +85,7 @@ struct LocalNode {
         return notes
     }
 
-    /// Why a node that has just started is not healthy yet; what it had `before` does not count.
+    /// Why a just-started node is unhealthy, ignoring problems that it had `before`.
     func ailment(needsQuorum: Bool, before: HostReport) async throws -> String? {
         guard let metrics = await read(APIPaths.metrics)?.split(separator: "\n") else {
             return "the daemon does not answer"
@@ -94,7 +94,7 @@ struct LocalNode {
         try await describe(in: &report)
         guard let node = report.node else { return "it has not become a member" }
         guard needsQuorum else { return nil }
-        // Its disk makes a restarted node believe in its peers; a renewed lease proves them.
+        // A restarted node loads its peers from disk; only a renewed lease proves contact.
         let lacksLease = node.eligible && metrics.contains("magpie_leases_extended_total 0")
         guard report.hasQuorum, !lacksLease, report.members.contains(where: \.leader)
         else {
@@ -117,9 +117,9 @@ struct LocalNode {
         .map(\.id)
     }
 
-    /// Makes sure that the node listens where it tells its peers.
+    /// Checks that the node listens at its advertised address.
     ///
-    /// One that does not still seems healthy through its own connections, until a second does the same.
+    /// If not, its outgoing connections hide the fault until a second node has it too.
     func checkAddress() async throws {
         var report = HostReport()
         try await describe(in: &report)

@@ -4,7 +4,7 @@ import NodeIO
 import Runner
 import Secrets
 
-/// One start of a host's node with this build and the wanted options, or else with its former ones.
+/// Restarts a host's node with this build and new options, rolling those back on failure.
 struct NodeChange {
     private let layout: HostLayout
     private let choices: NodeChoices
@@ -30,7 +30,7 @@ struct NodeChange {
         try stored.beginChange()
         do {
             try stored.write(choices.wanted)
-            // A new node has nothing to go back to, and its data must be found after a crash.
+            // A new node has nothing to roll back to, and its data must be found after a crash.
             if !entry.isResuming { stored.commitChange() }
             try await restart(entry, before)
             if before.members.count > 1,
@@ -53,19 +53,19 @@ struct NodeChange {
         try service.stop()
     }
 
-    /// Returns what has become of the node; its build stays, since that has opened the data.
+    /// Rolls back the options and describes the outcome; the build stays, as it opened the data.
     private mutating func undo(_ entry: HostEntry, _ before: HostReport, cause: String) async throws
         -> String
     {
         guard entry.isResuming else {
             try stopDaemon()
-            // Only the place of its own data stays, where `down` will look for it.
+            // Keep only `data-dir`, so that `down` finds the data.
             var options = choices.former
             if HostIdentity(owning: choices.node.directory) == layout.host {
                 options["data-dir"] = choices.wanted["data-dir"]
             }
             try stored.write(options)
-            // The daemon begins with the flag if that is the cause.
+            // Omit the network hint if the error names a flag.
             guard case .join(let seed, _) = entry, !cause.contains(": --") else { return "" }
             return "; to join, it must reach \(seed) by TCP and UDP"
         }

@@ -5,10 +5,10 @@ import NodeIO
 import Runner
 import Secrets
 
-/// Works out which node is this host's, and which options it has and is to have.
+/// Determines this host's node, and its current and wanted options.
 struct NodeChoices {
     let node: LocalNode
-    /// The options that the node has, and gets back if the wanted ones fail.
+    /// The node's current options, restored if the wanted ones fail.
     let former: OptionTexts
     let wanted: OptionTexts
 
@@ -39,7 +39,7 @@ struct NodeChoices {
             login.address.contains("."),
             DaemonSettings.ownAddress(towards: nil, isIPv6: false).first == 127
         {
-            // Without a default route, a daemon knows no better address than loopback.
+            // Without a default route, the daemon would advertise loopback.
             wanted["advertise"] = ["\(login.address):0"]
         }
         if former["data-dir"] != nil || node.directory != ServiceFile.usualDirectory {
@@ -49,7 +49,7 @@ struct NodeChoices {
         (self.former, self.wanted) = (former, wanted)
     }
 
-    /// The hosts, or else the data directories, of the other nodes that this host can see.
+    /// The other nodes visible from this host, by host name or else data directory.
     func otherNodes(_ layout: HostLayout) -> [String] {
         let (hosts, named) = ("\(layout.programs)/hosts", layout.user.hostDirectories)
         let near =
@@ -65,7 +65,7 @@ struct NodeChoices {
         } + far
     }
 
-    /// What DHCP has given the host in place of an address that `up` chose, which has the port 0.
+    /// The new DHCP address that replaces a lost one chosen by `up` (marked by port 0).
     private static func successor(of advertised: String) -> String? {
         guard advertised.hasSuffix(":0"),
             let old = try? DaemonSettings.address(advertised, option: "").ip,

@@ -14,7 +14,7 @@ struct NodeLaunch {
     private var entryFile: String { "\(layout.own)/entry" }
     private var tokenFile: String { "\(layout.own)/token" }
 
-    /// Says how the next start, and only that, enters the cluster.
+    /// Records whether the next start, and only that one, bootstraps or joins.
     func prepare(_ entry: HostEntry) throws {
         try HostLayout.write(HostLine.encode(entry), to: entryFile)
     }

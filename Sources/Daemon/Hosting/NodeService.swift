@@ -1,23 +1,23 @@
 import Foundation
 import Runner
 
-/// What runs a host's daemon, and starts it again after a reboot.
+/// The service manager that runs a host's daemon, also after a reboot.
 protocol NodeService {
     /// What will start the node after a reboot; `nil` if nothing will.
     var starter: String? { get }
-    /// Whether what `start` has started still runs.
+    /// Whether the daemon launched by `start` still runs.
     var isAlive: Bool { get }
     /// The end of the daemon's log.
     var lastWords: String { get }
 
-    /// Whether it runs this daemon, and `enable` has nothing left to do.
+    /// Whether this service runs the process and is already enabled.
     func isInCharge(of process: DaemonProcess) -> Bool
-    /// Prepares `start`, and says what it has replaced.
+    /// Installs the service, and returns notes on replaced files.
     func install() throws -> [String]
     mutating func start() throws
-    /// Stops what `start` has started; tasks run on.
+    /// Stops the daemon; tasks keep running.
     mutating func stop() throws
-    /// Has the node return after a reboot, if the host allows.
+    /// Enables starting at boot, if the host allows.
     func enable() throws
     func disable() throws
     func remove()
@@ -37,7 +37,7 @@ extension HostLayout {
             ? SystemdService(layout: self) : DetachedService(layout: self)
     }
 
-    /// Turns lingering on where the host lets users do that, and says so.
+    /// Enables systemd lingering if permitted, and returns a note.
     func linger() throws -> [String] {
         guard hasSystemd, !isRoot, !lingers,
             HostTool.succeeds(["loginctl", "--no-ask-password", "enable-linger"])

@@ -2,7 +2,7 @@ import NodeIO
 
 /// Checks an option of `client cluster up` on the user's machine, before any host is contacted.
 enum OptionCheck {
-    /// The options whose job `up` does itself.
+    /// The options that `up` manages itself.
     static let reserved = JoinTokenSource.options + ["config"]
 
     static func check(_ name: String, _ values: [String]) throws {
@@ -33,7 +33,7 @@ enum OptionCheck {
         }
     }
 
-    /// Names and files are looked up on the host, so only their form counts here.
+    /// Checks a value's syntax only, since names and files are resolved on the host.
     private static func check(_ value: String, of row: any CheckedOption) throws {
         let name = row.flag.name
         switch name {

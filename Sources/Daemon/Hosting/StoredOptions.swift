@@ -7,7 +7,7 @@ import Secrets
 struct StoredOptions {
     let path: String
 
-    /// Holds the file's content from before a change, until the node has proved healthy.
+    /// A backup of the file, kept during a change until the node is healthy.
     private var former: String { "\(path).former" }
 
     private static let otherVariables = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "TZDIR"]
@@ -22,7 +22,7 @@ struct StoredOptions {
             .filter { getenv($0) != nil && unsetenv($0) == 0 }
     }
 
-    /// What a daemon in `folder` makes of these variables and flags, without any join token.
+    /// Merges files, variables and flags as a daemon in `folder` would, without the join token.
     static func effective(
         _ variables: [String: String], given: OptionTexts = [:], in folder: String = ""
     ) throws -> OptionTexts {
@@ -40,7 +40,7 @@ struct StoredOptions {
         return values
     }
 
-    /// The options that make `new` of `old`.
+    /// The options that differ from `old`; removed ones are empty.
     static func changes(from old: OptionTexts, to new: OptionTexts) -> OptionTexts {
         old.mapValues { _ in [] }.merging(new) { $1 }.filter { old[$0.key] ?? [] != $0.value }
     }
@@ -70,7 +70,7 @@ struct StoredOptions {
                 + "names there")
     }
 
-    /// Adds the variables that a daemon reads beside its options, and names those with a password.
+    /// Saves proxy and time zone variables; skips and reports any that may hold a password.
     func keep(_ variables: [String: String]) throws -> [String] {
         let known = ServiceFile(path: path).variables
         let new = variables.filter {
@@ -87,7 +87,7 @@ struct StoredOptions {
 
     func commitChange() { unlink(former) }
 
-    /// Returns whether a change was under way.
+    /// Restores the backup; returns whether there was one.
     @discardableResult
     func rollBack() -> Bool { rename(former, Files.realPath(path)) == 0 }
 
@@ -100,7 +100,7 @@ struct StoredOptions {
         Files.exists(path) ? try TextFile(path: path).lines.map(\.text) : []
     }
 
-    /// Users' clients read root's file to find their socket, unless its owner has closed it.
+    /// Keeps the file's mode, by default 0644: users' clients read it to find their socket.
     private func save(_ lines: [String], to target: String) throws {
         let mode = Files.permissions(path) ?? 0o644
         try HostLayout.write(lines.map { "\($0)\n" }.joined(), to: target, mode: mode)

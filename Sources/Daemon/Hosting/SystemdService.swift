@@ -3,19 +3,19 @@ import NodeIO
 import Runner
 import Secrets
 
-/// The node as a unit of the system, or of a user who lingers.
+/// Runs the node as a systemd system unit, or a lingering user's unit.
 struct SystemdService: NodeService {
     let layout: HostLayout
 
     private static let heading =
         "# Written by 'client cluster up', which replaces it. To change it, use 'systemctl edit'."
-    /// What only the system's manager can do or has.
+    /// Unit keys that do not work in a user unit.
     private static let systemKeys = [
         "Wants", "After", "EnvironmentFile", "StateDirectory", "StateDirectoryMode", "LimitNOFILE",
         "LimitMEMLOCK", "OOMScoreAdjust",
     ]
 
-    /// Root's unit takes the place of the package's; users' units may lie in a shared home folder.
+    /// Root's unit overrides the packaged one; a user's names its host, as homes may be shared.
     private var name: String {
         layout.isRoot ? "magpie.service" : "magpie-\(layout.host.name).service"
     }
@@ -48,7 +48,7 @@ struct SystemdService: NodeService {
     var isAlive: Bool { property("MainPID") != "0" }
 
     var lastWords: String {
-        // The journal cannot tell the unit of a process that has ended at once.
+        // Match by PID: journald does not know the unit of a process that exited at once.
         let process = "_PID=\(property("ExecMainPID") ?? "")"
         let line = try? HostTool.run(["journalctl", "-qb", "-n1", "-ocat", process])
         return "\(line ?? "") (see: journalctl \(layout.isRoot ? "-u" : "--user-unit") \(name))"

@@ -7,8 +7,8 @@ struct UserGroup {
     let user: String
 
     static let name = "magpie"
-    /// Tasks carry their submitter's groups by number, so all hosts should have the same; neither
-    /// `groupadd` nor systemd hands this one out.
+    /// A fixed GID that neither `groupadd` nor systemd assigns; all hosts should have the same,
+    /// since tasks carry their submitter's groups by number.
     private static let usualID = "60946"
 
     func admits(to group: String) -> Bool {
@@ -19,7 +19,7 @@ struct UserGroup {
             }
     }
 
-    /// Makes the group and adds the user, and says what was done.
+    /// Creates the group, adds the user, and returns notes.
     func prepare() throws -> [String] {
         var notes: [String] = []
         if UserDatabase.group(named: Self.name) == nil {

@@ -3,7 +3,7 @@ import Foundation
 import OperatingSystem
 import Runner
 
-/// The unit of a user's own systemd, which a rootless node starts and ends with; only root can change it.
+/// The `user@.service` unit that a rootless node runs under; only root can change it.
 ///
 /// Source: user@.service(5), and systemd.unit(5) on drop-ins.
 struct UserManager {
@@ -11,7 +11,7 @@ struct UserManager {
     private let properties: [String: String]
     private let home: HomeKind
 
-    /// What a home folder needs before it can be read.
+    /// How the home folder is mounted.
     enum HomeKind {
         case local, remote, automounted
     }
@@ -28,7 +28,7 @@ struct UserManager {
         properties = Dictionary(lines.compactMap(\.keyAndValue)) { $1 }
     }
 
-    /// That of this user; `nil` for root, and without systemd.
+    /// The current user's unit; `nil` for root, or without systemd.
     static var own: UserManager? {
         let (layout, unit) = (HostLayout(), "user@\(geteuid()).service")
         guard layout.hasSystemd, !layout.isRoot,
@@ -42,7 +42,7 @@ struct UserManager {
             home: isAutomounted ? .automounted : MountTable.isRemote(home) ? .remote : .local)
     }
 
-    /// What would cut the last save short or keep the node down, each with the drop-in that cures it.
+    /// Warnings about a short stop timeout or a late home mount, each with a drop-in as fix.
     var findings: [Doctor.Finding] {
         properties["LoadState"] == "loaded" ? [shutdown, boot].compactMap { $0 } : []
     }
@@ -59,7 +59,7 @@ struct UserManager {
     }
 
     private var boot: Doctor.Finding? {
-        // Logins are allowed only after the network's file systems, but autofs may come later.
+        // Logins are ordered after network mounts, but autofs may start later.
         let enough: [Substring] =
             home == .automounted
             ? ["autofs.service"] : ["remote-fs.target", "systemd-user-sessions.service"]
@@ -75,7 +75,7 @@ struct UserManager {
                 + "the node then stays down; \(dropIn("home", lines))")
     }
 
-    /// Drop-ins apply in the order of their names, and this one must follow Ubuntu's `timeout.conf`.
+    /// The command that adds a drop-in, named to sort after Ubuntu's `timeout.conf`.
     private func dropIn(_ name: String, _ lines: [String]) -> String {
         let (folder, text) = ("/etc/systemd/system/\(unit).d", lines.map { $0 + #"\n"# }.joined())
         return "have an admin run: sudo mkdir -p \(folder) && printf '\(text)' "

@@ -4,7 +4,7 @@ import Hummingbird
 import Model
 import Runner
 
-/// The images of the cluster, and those of this node.
+/// The API routes for images.
 struct ImageController: Sendable {
     private let driver: NodeDriver
     /// The registry for short image names.
@@ -63,7 +63,7 @@ struct ImageController: Sendable {
         return name
     }
 
-    /// Refuses a user another's name before any work is done; the node checks again at the change.
+    /// Rejects a change to another user's image name early; the core checks again later.
     private func authorize(changing name: ImageName, by caller: Caller) async throws {
         let refusal = try await driver.read { $0.refusal(ofChanging: name, by: caller.author) }
         if let refusal { throw AccessDenied.forbidden(refusal.message) }
@@ -95,7 +95,7 @@ struct ImageController: Sendable {
         return try .json(try await announce(image, as: name, context), status: .created)
     }
 
-    /// `NAME@DIGEST` must mean what the registry has under that digest, and nothing else.
+    /// Rejects assigning `NAME@DIGEST`, which must always mean the registry's content.
     private static let digestIsNoName = InvalidInput(
         "name: a digest cannot be assigned to an image; use NAME or NAME:TAG")
 
@@ -132,7 +132,7 @@ struct ImageController: Sendable {
         }
     }
 
-    /// Answers a pull with its progress; a client that leaves cancels the pull.
+    /// Streams a pull's progress; a client disconnect cancels the pull.
     private static func progress(
         of pull: @escaping @Sendable (PullMonitor) async throws -> ImageView
     ) -> Response {
@@ -162,11 +162,11 @@ struct ImageController: Sendable {
         }
     }
 
-    /// Tells the cluster, once all of the image is on this node's disk, and waits for a second copy.
+    /// Publishes the name of a fully stored image, and waits for a second copy.
     private func announce(_ image: ImageDigest, as name: ImageName, _ context: APIContext)
         async throws -> ImageView
     {
-        // Until then nobody but this request needs it.
+        // Pin the image: until it is named, it could be pruned.
         try await imageWork { try await store.hold(image) }
         defer { store.letGo(image) }
         let here = try await imageWork { try await store.list() }
@@ -194,7 +194,7 @@ struct ImageController: Sendable {
         return view
     }
 
-    /// Works on the store; its errors become the API's.
+    /// Runs a store operation, converting its errors to API refusals.
     private func imageWork<Value>(_ body: () async throws -> Value) async throws -> Value {
         do {
             return try await body()

@@ -7,14 +7,14 @@ struct ImagePruner: Sendable {
     let service: ImageService
     let driver: NodeDriver
 
-    /// How much the images of a node take on its disk unless the operator says otherwise, in bytes.
+    /// The default for `--image-max`.
     static let limitBytesUsual: UInt64 = 20 << 30
-    /// The least that an operator can allow, in bytes.
+    /// The minimum for `--image-max`.
     static let limitBytesMin: UInt64 = 64 << 20
-    /// How often the limit is looked after.
+    /// How often the limit is checked.
     static let interval: Duration = .seconds(60)
 
-    /// Looks after the limit until it is canceled; tells what it removes, and what goes wrong.
+    /// Enforces the limit until canceled; reports removals and errors to `notice`.
     func run(limitBytes: UInt64, notice: @Sendable (String) -> Void) async {
         while !Task.isCancelled {
             do {
@@ -40,7 +40,7 @@ struct ImagePruner: Sendable {
         }
     }
 
-    /// Removes what nobody needs here until no more than `limitBytes` are left.
+    /// Removes unneeded images until at most `limitBytes` are used.
     func prune(limitBytes: UInt64) async throws -> ImageStore.Removal {
         let removal = try await service.store.prune(
             keeping: try await needed(), limitBytes: limitBytes)
@@ -48,7 +48,7 @@ struct ImagePruner: Sendable {
         return removal
     }
 
-    /// Takes this node's own note of a name away; the image goes by and by, when nobody needs it.
+    /// Removes a name from the local store; the image is removed once it is unneeded.
     func forget(_ name: ImageName) async throws {
         let removal = try await service.store.remove(name, keeping: try await needed())
         driver.dropped(removal?.images ?? [])

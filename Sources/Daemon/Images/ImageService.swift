@@ -4,20 +4,19 @@ import Runner
 
 /// Performs the core's commands on this node's image store, one blob of an image at a time.
 ///
-/// The core waits for each answer before it asks for more of the same image, so the chunks of one
-/// blob arrive in order. Several images may be transferred at once and share blobs. Writers of a shared
-/// blob take turns: a chunk at the right offset is appended, and the other writers are told the offset.
+/// The core waits for each answer before it asks for more of the same image, so one blob's chunks
+/// arrive in order. Images transferred at once may share blobs. Writers of a shared blob take
+/// turns: a chunk at the right offset is appended, and other writers get the current offset.
 actor ImageService {
     nonisolated let store: ImageStore
-    /// Parts that are coming in, the longest unused one first.
+    /// Incoming blobs, least recently used first.
     private var writers: [(part: ImageDigest, writer: BlobWriter)] = []
-    /// Manifests that are coming in, the longest unused one first.
+    /// Incoming manifests, least recently used first.
     private var manifests: [(image: ImageDigest, bytes: [UInt8])] = []
-    /// Parts that are being written at this moment, with those who wait for their turn.
+    /// The blobs being written, each with its queue of waiting writers.
     private var turns: [ImageDigest: [CheckedContinuation<Void, Never>]] = [:]
 
-    /// How many parts, and how many manifests, are taken in at a time; the longest unused one of more
-    /// begins anew later.
+    /// The limit on incoming blobs, and on manifests; the least recently used restarts later.
     static let incomingMax = 8
 
     init(store: ImageStore) {
@@ -39,7 +38,7 @@ actor ImageService {
         }
     }
 
-    /// Lends the writer of an image's blob, in turn with all others who write that blob.
+    /// Calls `body` with exclusive use of an image blob's writer.
     ///
     /// `body` is not called if the blob has arrived meanwhile.
     func withWriter(
@@ -51,7 +50,7 @@ actor ImageService {
         if let writer = try await takeWriter(for: part, of: image) { try await body(writer) }
     }
 
-    // MARK: What is here
+    // MARK: Stored images
 
     private func stock(of image: ImageDigest) async -> ImageStock {
         do {
@@ -60,14 +59,14 @@ actor ImageService {
             return .lacks(
                 missing.map { ImagePart(digest: $0.digest, sizeBytesMax: $0.sizeBytes) })
         } catch {
-            // Unknown, or its manifest was damaged: that has to come first.
+            // The manifest is missing or damaged, and must be fetched first.
             let manifest = ImagePart(
                 digest: image, sizeBytesMax: ImagePart.manifestSizeBytesMax)
             return .lacks([manifest])
         }
     }
 
-    // MARK: What comes in
+    // MARK: Incoming images
 
     private func writeManifest(
         _ image: ImageDigest, _ chunk: ImageChunk
@@ -100,7 +99,7 @@ actor ImageService {
         defer { endTurn(at: part) }
         do {
             guard let writer = try await takeWriter(for: part, of: image) else { return .finished }
-            // What an earlier source sent is still there: it goes on behind that.
+            // Resume after the bytes that an earlier source sent.
             guard writer.offset == chunk.offset else {
                 keep(writer, part)
                 return .stored(next: writer.offset)
@@ -117,14 +116,14 @@ actor ImageService {
         }
     }
 
-    /// The writer of a part whose turn the caller has; `nil` when the part is here.
+    /// A blob's writer, or `nil` if the blob is stored; call `takeTurn` first.
     private func takeWriter(
         for part: ImageDigest, of image: ImageDigest
     ) async throws(ImageError) -> BlobWriter? {
         if let index = writers.firstIndex(where: { $0.part == part }) {
             return writers.remove(at: index).writer
         }
-        // It may have come for another image meanwhile.
+        // The blob may have arrived for another image meanwhile.
         let missing = try await store.missingBlobs(of: image)
         guard missing.contains(where: { $0.digest == part }) else { return nil }
         return try await store.writer(for: part, of: image)

@@ -12,14 +12,14 @@ import Secrets
 
 /// One run of the daemon, from its settings to its end.
 enum Daemon {
-    /// What `join` adds to `start`.
+    /// The extra arguments of `daemon join`.
     struct Join: Sendable {
         var seeds: [String]
-        /// A directory that belongs to the cluster already needs none.
+        /// The join token's source; an existing member needs no token.
         var token: JoinTokenSource
     }
 
-    /// A join that is to be asked for once the node lives.
+    /// A join request to send once the node has started.
     private struct Entry: Sendable {
         var seeds: [PeerAddress]
         var token: String
@@ -34,7 +34,7 @@ enum Daemon {
         do {
             try await run(settings, join, directory)
         } catch {
-            // A start that failed leaves nothing behind that it has made.
+            // Remove the files that a failed start created.
             directory.fresh?.removeUnlessKept()
             throw error
         }
@@ -162,7 +162,7 @@ enum Daemon {
 
     // MARK: Start
 
-    /// Begins anew as root of a user namespace, if an ordinary user is to make containers.
+    /// Re-execs a rootless daemon as root of a user namespace, to create containers.
     private static func becomeRoot(for dataDirectory: String) throws {
         do {
             try RootlessUser.enter(
@@ -172,7 +172,7 @@ enum Daemon {
         }
     }
 
-    /// Only a start that has succeeded replaces the last one's options.
+    /// Saves the options of a successful start, replacing the previous record.
     private static func recordOptions(_ settings: DaemonSettings, _ logger: Logger) {
         let (record, directory) = (settings.record, settings.dataDirectory)
         if let loss = StartRecord.saved(in: directory).flatMap(record.warning) {
@@ -181,7 +181,7 @@ enum Daemon {
         if let failure = record.save(in: directory) { logger.warning("\(failure)") }
     }
 
-    /// What the API shows over TCP; `nil` when it is not asked for, or without TLS.
+    /// The API's TLS certificate; `nil` without a TCP listener or without TLS.
     private static func certificate(_ settings: DaemonSettings) throws -> APICertificate? {
         guard let api = settings.api, !settings.isAPIOpen else { return nil }
         if let files = settings.apiCertificate {
@@ -233,7 +233,7 @@ enum Daemon {
         return .bootstrap(nonce: generator.next())
     }
 
-    /// Whom to ask with which token; `nil` for a node that is a member already, or founds.
+    /// The seeds and token for a join; `nil` for an existing member or a bootstrap.
     private static func entry(_ join: Join?, _ origin: NodeOrigin) throws -> Entry? {
         guard let join, origin == .join else { return nil }
         let token = try join.token.read()
@@ -275,14 +275,14 @@ enum Daemon {
         return boot
     }
 
-    /// Which of the machine's addresses others are to use; `nil` when the operator has named it.
+    /// The IP address to advertise; `nil` if the operator set one.
     private static func ownIP(
         _ settings: DaemonSettings, _ image: DurableImage, _ directory: borrowing DataDirectory,
         _ seeds: [PeerAddress], _ logger: Logger
     ) async throws -> [UInt8]? {
         guard (settings.advertise ?? settings.bind).isWildcard else { return nil }
         let isIPv6 = settings.bind.ip.count == 16
-        // Of rows that can't be read the node itself will speak.
+        // Ignore unreadable rows here: the core reports them.
         if let known = try? KnownAddresses(image, of: NodeKey(seed: try directory.keys.seed())),
             known.own != nil || !known.others.isEmpty,
             let again = try await RestartAddress.ip(
@@ -343,7 +343,7 @@ enum Daemon {
         }
     }
 
-    /// A directory that belongs to one cluster does not join another.
+    /// Rejects a join token of another cluster than the data directory's.
     private static func checkCluster(_ node: Node, _ join: Join?) throws {
         guard let cluster = node.clusterID, let text = join?.token.readIfAtHand() else { return }
         guard try joinToken(text).cluster == cluster else {

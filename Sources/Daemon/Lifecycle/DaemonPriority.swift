@@ -4,12 +4,12 @@ import Foundation
 import Logging
 import NIOCore
 
-/// Protects the thread that renews the lease from tasks that use the whole machine.
+/// Keeps tasks that saturate the machine from starving the thread that renews the lease.
 ///
-/// Each step needs a privilege, and is skipped without it. Tasks inherit none of them.
-/// Source: decision 60.
+/// Each step needs a privilege, and is skipped without it. Tasks inherit none of them. Source:
+/// decision 60.
 enum DaemonPriority {
-    /// How far the event loop's nice value is lowered: nine times the weight of a container monitor.
+    /// How far the event loop's nice value is lowered, for nine times conmon's CPU weight.
     private static let niceSteps: Int32 = 10
     /// The daemon's OOM score, as in the systemd unit; the launcher resets it for tasks.
     private static let outOfMemoryScore = -500
@@ -28,7 +28,7 @@ enum DaemonPriority {
         }
     }
 
-    /// Leaves a score that the operator has set as it is.
+    /// Lowers the OOM score, unless the operator has set one.
     private static func lowerOutOfMemoryScore(_ logger: Logger) {
         guard (try? String(contentsOfFile: scorePath, encoding: .utf8)) == "0\n" else { return }
         let file = Descriptor(path: scorePath, O_WRONLY)

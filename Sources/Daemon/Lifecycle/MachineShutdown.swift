@@ -3,22 +3,22 @@ import FileTrees
 import Logging
 import Runner
 
-/// Stops the node's tasks when its daemon is ended because the machine shuts down.
+/// Stops the node's tasks before the daemon exits at machine shutdown.
 ///
-/// systemd would signal them only after the daemon and the network are gone, so that nobody could
-/// store what they save.
+/// systemd would signal them only after the daemon and the network are gone, too late to store
+/// their files.
 struct MachineShutdown {
     let driver: NodeDriver
 
     /// How long tasks have to end and be stored; `TimeoutStopSec` of the unit is longer.
     private static let saveTimeMax: Duration = .seconds(100)
-    /// How long the lock has to confirm that; the whole cluster may be shutting down.
+    /// How long to wait for the lock to confirm the tasks' ends; the cluster may be down too.
     private static let confirmationTimeMax: Duration = .seconds(5)
     /// How long systemd must let the daemon live.
     static let timeMax = saveTimeMax + confirmationTimeMax
     private static let lookInterval: Duration = .milliseconds(100)
 
-    /// Returns at once if only the daemon stops.
+    /// Stops tasks only if the machine is shutting down.
     func stopTasksIfUnderWay() async {
         guard (try? await driver.read { $0.holdsNothing }) == false, Self.isUnderWay else { return }
         driver.logger.info("the machine is shutting down: stopping its tasks")

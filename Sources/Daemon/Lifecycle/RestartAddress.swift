@@ -9,29 +9,29 @@ import NodeIO
 /// The default route may belong to another network than the cluster's, and a machine may get its
 /// addresses after the daemon has started. So the address that the other members know is preferred.
 enum RestartAddress: Equatable {
-    /// The others know it, and the machine has it.
+    /// The machine still has the address that peers know.
     case same([UInt8])
-    /// The machine does not have the one that the others know; this one leads to them.
+    /// The known address is gone; this new one has a route to the peers.
     case moved([UInt8])
-    /// Nothing leads to the others now. The one that they know is right again once the network is back.
+    /// No route to the peers; keep the known address for when the network is back.
     case cutOff([UInt8])
-    /// Nothing leads to the others, and they know none by which they could reach this node.
+    /// No route to the peers, and no usable former address.
     case none
-    /// Nobody else is there, or all are on this machine: it is as with a first start.
+    /// No peers on other machines; choose as at a first start.
     case free
 
-    /// How long a node waits for the address by which it is known.
+    /// How long a node waits for its former address to appear.
     static let wait: Duration = .seconds(10)
-    /// How often it looks meanwhile.
+    /// The polling interval while waiting for the address.
     private static let lookInterval: Duration = .milliseconds(250)
 
-    /// Decides by what the machine has at this moment.
+    /// Chooses from the machine's current addresses and routes.
     ///
     /// - Parameters:
-    ///   - known: What the node's disk says.
-    ///   - isIPv6: Whether the node's sockets take packets of IPv6.
+    ///   - known: The addresses stored on disk.
+    ///   - isIPv6: Whether the node's sockets accept IPv6.
     ///   - isOwn: Whether the machine has an address.
-    ///   - source: The address that packets towards another one would carry.
+    ///   - source: The source address for packets to a destination.
     init(
         _ known: KnownAddresses, isIPv6: Bool, isOwn: ([UInt8]) -> Bool,
         source: ([UInt8]) -> [UInt8]?
@@ -54,9 +54,9 @@ enum RestartAddress: Equatable {
         }
     }
 
-    /// The address under which the node goes on; `nil` when its disk says nothing about that.
+    /// The address to advertise; `nil` if it can be chosen as at a first start.
     ///
-    /// - Throws: `StartFailure` when others could not reach the node by any.
+    /// - Throws: `StartFailure` if peers could not reach any address.
     static func ip(_ known: KnownAddresses, isIPv6: Bool, logger: Logger) async throws -> [UInt8]? {
         func look() -> RestartAddress {
             RestartAddress(
@@ -105,7 +105,6 @@ enum RestartAddress: Equatable {
 }
 
 extension PeerAddress {
-    /// Whether only this machine reaches itself by it.
     var isLoopback: Bool {
         ip.count == 4 ? ip.first == 127 : ip == Array(repeating: 0, count: 15) + [1]
     }

@@ -1,12 +1,12 @@
 import Dispatch
 
-/// Signals that are waited for, and interrupt nothing.
+/// Lets a task await POSIX signals.
 ///
-/// None is lost from the moment that `caught` returns; until then they do what they do by default.
+/// None is lost once `caught` returns; until then their default actions apply.
 struct Signals {
     private let sources: [any DispatchSourceSignal]
     private let stream: AsyncStream<Void>
-    /// Ends the wait as a signal does.
+    /// Makes `wait` return, as a signal would.
     let end: @Sendable () -> Void
 
     /// Catches signals from now on.
@@ -25,7 +25,7 @@ struct Signals {
         return Signals(sources: sources, stream: stream) { continuation.yield() }
     }
 
-    /// Waits until one has come, if none has yet; or until `end`.
+    /// Returns once a signal has arrived or `end` was called.
     func wait() async {
         for await _ in stream { break }
         for source in sources { source.cancel() }

@@ -3,9 +3,9 @@ import Logging
 import OperatingSystem
 import Runner
 
-/// Keeps the machine from sleeping while the node has tasks, by a lock of logind.
+/// Holds a logind inhibitor lock against sleep while the node has tasks.
 struct SleepInhibitor {
-    /// Holds the lock until its input ends, which it also does when the daemon is killed.
+    /// The process that holds the lock until its stdin closes, as when the daemon dies.
     private var holder: (process: Child, input: Descriptor)?
     private let program: String
     private let logger: Logger
@@ -42,7 +42,7 @@ struct SleepInhibitor {
         ]
     }
 
-    /// Follows a node until it is canceled.
+    /// Holds the lock whenever the node has tasks, until canceled.
     static func run(_ driver: NodeDriver) async throws {
         guard let program = usualProgram else { return }
         var inhibitor = SleepInhibitor(program: program, logger: driver.logger)
@@ -55,7 +55,7 @@ struct SleepInhibitor {
 
     init(program: String, logger: Logger) { (self.program, self.logger) = (program, logger) }
 
-    /// Takes the lock or gives it back.
+    /// Takes or releases the lock.
     mutating func set(isBusy: Bool) {
         if let (process, _) = holder, !isBusy || process.hasEnded() {
             if process.hasEnded() { noteRefusal() }

@@ -8,7 +8,7 @@ import Synchronization
 final class BackgroundLog: Sendable {
     /// How many entries may wait; later ones are dropped, and a warning gives their number.
     static let waitingMax = 8_192
-    /// From this delay on, an entry says how late its timestamp is.
+    /// An entry delayed at least this long gets a `delayed` field.
     private static let notableDelay: Duration = .seconds(2)
 
     private let queue = DispatchQueue(label: "magpie.log")

@@ -1,7 +1,7 @@
 import ControlAPI
 import Logging
 
-/// Escapes control characters in log entries, so that users' text can't forge lines or reach a terminal.
+/// Escapes control characters so that user text can't forge log lines or control a terminal.
 struct EscapingLogHandler: LogHandler {
     private var base: any LogHandler
 

@@ -10,9 +10,9 @@ struct JSONLogHandler: LogHandler {
     private let node: String
     private let write: @Sendable (String) -> Void
 
-    /// The metadata key of a dictionary of fields that the text format has inside the message.
+    /// The metadata key for JSON-only fields, which the text format has in the message.
     ///
-    /// Its entry `message` replaces the message.
+    /// A field named `message` replaces the message.
     static let fieldsKey = "fields"
 
     init(node: String, write: @escaping @Sendable (String) -> Void = StandardError.logLine) {
@@ -33,7 +33,7 @@ struct JSONLogHandler: LogHandler {
         var texts = fields.mapValues(\.description)
         let message = texts.removeValue(forKey: "message") ?? event.message.description
         texts["error"] = event.error.map { "\($0)" } ?? texts["error"]
-        // `node` is the node that logs.
+        // Rename the field: `node` is reserved for the logging node.
         texts["member"] = texts.removeValue(forKey: "node") ?? texts["member"]
         let head = [
             ("time", "\(NodeDriver.wallTime)"), ("level", event.level.rawValue), ("node", node),

@@ -36,10 +36,9 @@ struct LogOutput: Sendable {
     }
 }
 
-/// Finds the format for a failure that keeps the settings from being read.
+/// Guesses the log format when the settings cannot be read.
 extension LogOutput {
-    /// Reads the options that were given, the environment and the configuration files, and ignores
-    /// whatever is wrong with them.
+    /// Reads the flags, environment and configuration files, ignoring errors.
     init(guessingFrom given: OptionTexts) {
         let environment = ProcessInfo.processInfo.environment
         var values: OptionTexts = [:]
@@ -53,7 +52,7 @@ extension LogOutput {
             node: values["name"]?.last ?? ProcessInfo.processInfo.hostName)
     }
 
-    /// The same for a command line that can't be parsed; `nil` unless it is `start` or `join`.
+    /// Guesses from an unparsable command line; `nil` unless it is `start` or `join`.
     init?(guessingFromArguments arguments: [String]) {
         guard arguments.first == "start" || arguments.first == "join" else { return nil }
         var given: OptionTexts = [:]

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// What the daemon's log calls the members.
+/// The members' display names in the daemon's log.
 struct MemberNames {
     private var names: [NodeID: String] = [:]
     /// How many members have each name.
@@ -14,10 +14,10 @@ struct MemberNames {
         }
     }
 
-    /// A member's name, with its ID when others have that name too.
+    /// A member's name, with its ID if the name is not unique.
     ///
-    /// The ID alone stands for a member that is not known, and for a name that would tear the line
-    /// apart: others choose it.
+    /// Returns only the ID for an unknown member or an unprintable name, since peers choose their
+    /// own names.
     subscript(_ id: NodeID) -> String {
         guard let name = names[id], !name.isEmpty,
             !DaemonSettings.isUnprintable(name)

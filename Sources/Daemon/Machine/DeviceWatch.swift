@@ -3,7 +3,7 @@ import Logging
 import Model
 import Runner
 
-/// Keeps what a node offers in step with the CDI specs and the GPUs' driver, which may come after the daemon.
+/// Updates the node's devices from the CDI specs and the GPU driver, which may load late.
 struct DeviceWatch: Sendable {
     private let settings: ResourceSettings
     private let logger: Logger
@@ -12,17 +12,17 @@ struct DeviceWatch: Sendable {
     private var roll: GPUCensus.Roll
     private var catalog: DeviceCatalog
     private var nextQuestion = ContinuousClock.now
-    /// What the specs and the driver gave when they were last read.
+    /// The devices found at the last read of the specs and the driver.
     private(set) var inventory = DeviceInventory()
     private(set) var readings: [GPUReading] = []
 
-    /// How often the files are compared with those that were read, and the driver is asked at most.
+    /// The polling interval for the spec files, and the minimum one for the driver.
     private static let interval: Duration = .seconds(2)
-    /// How long the writer of a spec gets to finish it.
+    /// How long to wait for a changed spec to be fully written.
     private static let writeTime: Duration = .milliseconds(500)
     /// How long a start waits for the driver; the lease of running tasks must not end meanwhile.
     private static let startWait: Duration = .seconds(4)
-    /// The pause after a question is so many times as long as the answer took, up to `pauseMax`.
+    /// The pause after a driver query, as a multiple of its duration, up to `pauseMax`.
     private static let pauseFactor = 10
     private static let pauseMax: Duration = .seconds(30)
 
@@ -45,14 +45,14 @@ struct DeviceWatch: Sendable {
             + (busy.isEmpty ? [] : [MachineFault(.gpuBusy, busy)])
     }
 
-    /// The watch with its first readings, once the runner has found its containers.
+    /// A copy with initial GPU readings; call it after the runner has recovered its containers.
     func reading(beside runner: ContainerRunner) -> DeviceWatch {
         var watch = self
         watch.readings = census.readings(of: inventory, tasks: runner.deviceUsers)
         return watch
     }
 
-    /// Tells the runner and the node of each change, until it is canceled.
+    /// Reports each device change to the runner and the core, until canceled.
     func run(
         _ runner: ContainerRunner, report: @Sendable (NodeEvent) -> Void,
         faults: ([MachineFault]) -> Void
@@ -89,12 +89,12 @@ struct DeviceWatch: Sendable {
                 }
                 report(.gpusRead(watch.readings))
             }
-            // After the readings, so that a node which has waited for them hands out no busy card.
+            // Report faults after the readings, so that a waiting node assigns no busy GPU.
             faults(watch.faults)
         }
     }
 
-    /// Returns the tasks' processes from before the question; `nil` if none was due.
+    /// Queries the driver if due, and returns the tasks' PIDs from just before; else `nil`.
     private mutating func askDriver(_ runner: ContainerRunner, on thread: BlockingQueue) async
         -> [Device: [Int32]]?
     {

@@ -5,7 +5,7 @@ import Model
 import Runner
 import Synchronization
 
-/// Looks at the machine while the node runs, and tells the node what it lacks.
+/// Monitors the machine and reports its faults to the core.
 final class MachineWatch: Sendable {
     private enum Source: CaseIterable { case address, network, mounts, devices }
 
@@ -18,7 +18,7 @@ final class MachineWatch: Sendable {
     private static let interval: Duration = .seconds(1)
     private static let loadInterval: Duration = .seconds(3)
 
-    /// Takes a first look, since the node may claim a task at once.
+    /// Runs a first check, since the node may claim a task at once.
     init(_ settings: DaemonSettings, devices: DeviceWatch?, logger: Logger) {
         (self.settings, self.devices, self.logger) = (settings, devices, logger)
         let shared = SharedFolder.paths(in: settings.labels) + settings.softwareFolders
@@ -31,7 +31,7 @@ final class MachineWatch: Sendable {
         log(faults)
     }
 
-    /// What the machine lacks now.
+    /// The machine's current faults.
     var faults: [MachineFault] { found.withLock { Self.all($0) } }
 
     /// Runs until it is canceled.
@@ -45,7 +45,7 @@ final class MachineWatch: Sendable {
             }
             group.addTask { [self] in try? await watchHost(driver, address) }
             if runner != nil { group.addTask { try? await SleepInhibitor.run(driver) } }
-            // On loopback all nodes are one machine: no firewall parts them, and none has less load.
+            // On loopback all nodes share one machine, so skip the firewall and load checks.
             guard !address.isLoopback else { return }
             group.addTask { [self] in try? await watchPeers(driver) }
             if runner != nil { group.addTask { try? await Self.watchLoad(driver) } }
@@ -53,7 +53,7 @@ final class MachineWatch: Sendable {
     }
 
     private func watchHost(_ driver: NodeDriver, _ address: PeerAddress) async throws {
-        // Behind NAT the machine never has the address.
+        // Behind NAT, the machine never has the advertised address.
         var (mounts, shouldOwn) = (mounts, settings.advertise == nil)
         while true {
             let isOwn = DaemonSettings.isOwn(address.ip)
@@ -70,7 +70,7 @@ final class MachineWatch: Sendable {
             try await Task.sleep(for: Self.interval)
             let (node, members) = try await driver.read { ($0.id, $0.nodes(at: NodeDriver.now)) }
             let due = reach.due(for: node, among: members, at: NodeDriver.now)
-            // With its address gone, a firewall is not the cause.
+            // If the node has lost its address, do not blame a firewall.
             let hasAddress = found.withLock { $0[.address]?.isEmpty != false }
             set(.network, to: hasAddress ? reach.faults(firewall: .own) : [], driver)
             await withTaskGroup(of: (NodeStatus, Reachability.Outcome).self) { group in

@@ -1,16 +1,16 @@
 import Model
 import OperatingSystem
 
-/// Finds the mounts that are missing for a node's folders, where tasks would see an empty directory.
+/// Finds missing mounts that would make tasks see a node's folders as empty.
 struct MountCheck {
     /// The shared and software folders, and the directories in which volumes are allowed.
     private let shared, allowed: [String]
-    /// The mount points that the former have lain on.
+    /// The mount points that shared folders have been seen on.
     private var seen: Set<[String]> = []
 
     init(shared: [String], allowed: [String]) { (self.shared, self.allowed) = (shared, allowed) }
 
-    /// Reads the tables of mounts, and no file on the network.
+    /// Reports missing mounts from the mount tables, without touching network files.
     mutating func faults(
         table: @autoclosure () -> MountTable = MountTable(),
         configured: @autoclosure () -> [String] = configured()
@@ -25,14 +25,14 @@ struct MountCheck {
             }
             for point in configured + seen
             where real.starts(with: point) || shared.contains(folder) && point.starts(with: real) {
-                // What autofs has let go of comes back when it is used.
+                // autofs remounts an expired mount on use.
                 guard !point.isEmpty,
                     !table.mounts(above: Files.path(point)).contains(where: {
                         $0.point == point || $0.type == "autofs"
                     }),
                     Self.resolved(Files.path(point), table) == point
                 else { continue }
-                // Tasks name the folder as the operator did.
+                // Also report the unresolved path, which tasks use.
                 missing.formUnion(
                     [Files.path(point)] + (real == Files.components(folder) ? [] : [folder]))
             }
@@ -40,7 +40,7 @@ struct MountCheck {
         return missing.sorted().map { MachineFault(.unmounted, $0) }
     }
 
-    /// Where fstab, autofs and enabled mount units mount something at boot.
+    /// The mount points that fstab, autofs and enabled mount units set up at boot.
     static func configured(in etc: String = "/etc") -> [String] {
         func rows(_ file: String) -> [[Substring]] {
             (Files.text("\(etc)/\(file)") ?? "").split(whereSeparator: \.isNewline).map {
@@ -66,7 +66,7 @@ struct MountCheck {
         }
     }
 
-    /// Follows the links that lie on the root file system.
+    /// Resolves only symlinks that are on the root file system.
     private static func resolved(_ path: String, _ table: MountTable) -> [String] {
         Files.components(path).reduce([]) { way, name in
             let next = Files.path(way + [name])

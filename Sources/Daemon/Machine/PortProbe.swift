@@ -9,13 +9,13 @@ import OperatingSystem
 /// Finds out whether packets get through to a TCP port.
 enum PortProbe {
     case open
-    /// The host has answered that nobody listens.
+    /// The host is reachable, but nothing listens.
     case refused
     case blocked
 
-    /// Stands for all the ports of ranks; nobody needs to listen there.
+    /// A sample of the ranks' port range; nothing needs to listen on it.
     static let rankPort = HostReport.rankPort
-    /// Long enough for one lost packet.
+    /// The connect timeout; long enough for one lost packet.
     private static let timeMax: TimeAmount = .seconds(2)
 
     static func dial(_ address: PeerAddress) async -> PortProbe {
@@ -32,7 +32,7 @@ enum PortProbe {
 }
 
 extension Firewall {
-    /// This host's, as far as any user can tell.
+    /// This host's firewall, detected without root.
     static var own: Firewall? {
         if Files.text("/etc/ufw/ufw.conf")?.split(separator: "\n").contains("ENABLED=yes") == true {
             return .ufw

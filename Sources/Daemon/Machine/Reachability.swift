@@ -1,17 +1,17 @@
 import Cluster
 import Model
 
-/// Decides which peers this node dials, and what their answers and complaints amount to.
+/// Chooses which peers to dial, and derives faults from the results and peers' reports.
 ///
-/// Each node dials the next two in the order of IDs, and advertises those that it cannot reach. A node
-/// that none of its own witnesses reaches advertises that its port is closed. Source: decision 110.
+/// Each node dials the next two in ID order, and advertises those it cannot reach. A node that
+/// neither predecessor reaches advertises that its port is closed. Source: decision 110.
 struct Reachability {
-    /// What a dial has found.
+    /// The result of dialling a peer.
     enum Outcome {
         case reached
         case rankPortsBlocked
         case blocked
-        /// The host is there, and its daemon did not serve the blob, as during a restart.
+        /// The host is up, but its daemon did not serve the probe blob, as during a restart.
         case unanswered
     }
 
@@ -33,14 +33,14 @@ struct Reachability {
     }
 
     static let witnessCount = 2
-    /// How often a peer is dialled that was reached; any other is dialled with each look.
+    /// How often a reachable peer is dialled; other peers are dialled at every check.
     static let interval: Duration = .seconds(20)
 
     private var node = NodeID.none
     private var peers: [Target: Peer] = [:]
     private var witnesses: [NodeStatus] = []
 
-    /// Takes in the members, in order of their IDs, and returns those to dial now.
+    /// Returns the peers to dial now; `members` must be sorted by ID.
     mutating func due(for node: NodeID, among members: [NodeStatus], at now: Instant)
         -> [NodeStatus]
     {
@@ -58,7 +58,7 @@ struct Reachability {
     mutating func dialled(_ member: NodeStatus, _ outcome: Outcome, at now: Instant) {
         guard var peer = peers[Target(member)] else { return }
         peer.failureCount += 1
-        // An outage or a restart shows in the membership before it counts here.
+        // Allow enough failures for gossip to detect an outage or restart first.
         if peer.failureCount >= (outcome == .unanswered ? 10 : peer.wasReached ? 4 : 2) {
             peer.complaint = outcome == .rankPortsBlocked ? .peerRankPortsClosed : .peerClosed
         }

@@ -1,12 +1,12 @@
 import Model
 import NodeIO
 
-/// What came of the requests to store checkpoints since the daemon started.
+/// The outcomes of checkpoint requests since the daemon started.
 struct CheckpointMetrics: Sendable {
     private var counts: [String: UInt64] = [:]
     private var storeTimes = DurationHistogram(bounds: DurationHistogram.longBounds)
 
-    /// The causes that the core finds are in tasks' warnings only.
+    /// The `result` labels; causes that only the core detects show in task warnings instead.
     private static let results =
         ["stored", "unchanged"]
         + CheckpointFailure.Cause.allCases.filter { $0 != .notCopied && $0 != .timedOut }
@@ -15,7 +15,7 @@ struct CheckpointMetrics: Sendable {
     mutating func record(
         _ result: CheckpointResult, _ request: CheckpointRequest, after time: Duration
     ) {
-        // A round counts once: when it is merged, or on the rank where it fails.
+        // Count a multi-rank checkpoint once: at the merge, or on the rank that fails.
         switch (request.step, result) {
         case (.confirm, _), (.read, .stored): return
         default: break
@@ -26,7 +26,7 @@ struct CheckpointMetrics: Sendable {
             counts["stored", default: 0] += 1
             storeTimes.add(time)
         case .unchanged: counts["unchanged", default: 0] += 1
-        // The final one takes its place.
+        // Not a failure: the final checkpoint replaces it.
         case .notStored(let failure) where failure.cause == .interrupted && occasion == .periodic:
             break
         case .notStored(let failure), .setAside(_, let failure):

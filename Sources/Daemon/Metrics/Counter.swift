@@ -5,7 +5,7 @@ import NodeIO
 enum Counter: Hashable, Sendable {
     case datagramsSent
     case framesSent
-    /// The reasons are the core's own fixed words.
+    /// `reason` is one of the core's fixed strings.
     case packetsDropped(reason: String)
     case streamsRefused(StreamRefusal)
     case claimsRequested
@@ -53,7 +53,7 @@ enum Counter: Hashable, Sendable {
         }
     }
 
-    /// What it counts, for people.
+    /// The metric's help text.
     var help: String {
         switch self {
         case .datagramsSent: "Datagrams sent to other nodes."

@@ -2,7 +2,7 @@ import Cluster
 import Hummingbird
 import Runner
 
-/// What monitoring systems and load balancers poll; see `Docs/Reference/Monitoring.md`.
+/// The metrics and health routes; see `Docs/Reference/Monitoring.md`.
 struct MonitoringController: Sendable {
     private let driver: NodeDriver
     private let bodies: BlobBodies

@@ -42,7 +42,7 @@ struct NodeMetrics: Sendable {
         addBlobs(to: &text)
     }
 
-    /// What is the same on all nodes that are in touch.
+    /// Adds the gauges that are the same on all connected nodes.
     private func addCluster(to text: inout PrometheusText) {
         for state in TaskState.allCases {
             let labels = [("state", state.rawValue)]
@@ -74,9 +74,9 @@ struct NodeMetrics: Sendable {
         text.gauge(
             "magpie_healthy", "1 if this node finds no problem in the cluster, else 0.",
             isOn: health.isHealthy)
-        // Each node exports its own troubles, so that an alert names the right one, and only once.
+        // Skip peers' own findings, so that an alert fires once and names the right node.
         let own = health.findings.filter { !$0.isPeersOwn }.map(\.code)
-        // Copies are counted only on request.
+        // Skip findings about result copies, which are computed only on request.
         for code in ClusterHealth.Finding.Code.allCases
         where ![.resultsLost, .resultsOneCopy].contains(code) {
             text.gauge(

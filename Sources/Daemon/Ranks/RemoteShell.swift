@@ -3,9 +3,9 @@ import Model
 import NIOCore
 import Runner
 
-/// Runs the commands of one container's `magpie-rsh` as exec sessions in the ranks of its attempt.
+/// Runs one container's `magpie-rsh` commands as exec sessions in the ranks of its attempt.
 ///
-/// The helper chooses only a line of the roster, whose token names one container for good.
+/// `magpie-rsh` can only pick a roster entry, whose token pins one container.
 struct RemoteShell: Sendable {
     typealias Input = NIOAsyncChannelInboundStream<ByteBuffer>
 
@@ -13,12 +13,12 @@ struct RemoteShell: Sendable {
     let hosts: RankHosts
     let driver: NodeDriver
 
-    /// The pause before a node is asked again that is busy or has not answered.
+    /// The delay before retrying a busy or unresponsive node.
     private static let retryInterval: Duration = .milliseconds(200)
-    /// How often a wait for a rank's start checks that the helper is still there.
+    /// How often to check that `magpie-rsh` is still connected while awaiting a rank's start.
     private static let startWait: Duration = .seconds(2)
 
-    /// Serves one connection until its command has ended, or the helper is gone.
+    /// Serves one connection until its command ends or `magpie-rsh` disconnects.
     func serve(_ input: Input, on channel: any NIOCore.Channel) async throws {
         var (parts, pending) = (input.makeAsyncIterator(), ByteBuffer())
         let execSession: ExecSessionHandle
@@ -38,7 +38,7 @@ struct RemoteShell: Sendable {
             }
             _ = try await insist(.write([], at: place, isEnd: true), in: execSession, for: channel)
         } catch {
-            // The session or the connection has ended, which the output's side finds too.
+            // The session or connection has ended; `passOutput` notices that too.
         }
         await output
     }
@@ -77,7 +77,7 @@ struct RemoteShell: Sendable {
         }
         let entry = hosts.roster.entries[rank]
         let container = ContainerID(task: RankNames(task: task).id(of: rank), token: entry.token)
-        // If a rank never starts, the core ends the attempt, and with it the helper.
+        // If a rank never starts, the core ends the attempt, and so this loop.
         while try await !hasStarted(container) {
             try await channel.writeAndFlush(RemoteShellFrames.probe)
         }
@@ -88,7 +88,7 @@ struct RemoteShell: Sendable {
         return execSession
     }
 
-    /// Waits a while for a container to have started, or ended.
+    /// Waits up to `startWait` for a container to have started or ended.
     private func hasStarted(_ container: ContainerID) async throws -> Bool {
         try await driver.watch(atMost: Self.startWait) { node -> (Bool, [TaskID]) in
             let attempt = node.task(container.task)?.attempts.last { $0.token == container.token }
@@ -100,7 +100,7 @@ struct RemoteShell: Sendable {
     private func passOutput(of execSession: ExecSessionHandle, to channel: any NIOCore.Channel)
         async
     {
-        // The other rank may be paused; if it is given up, the attempt ends.
+        // The other rank may be paused; if it is dropped, the attempt ends.
         try? await ExecController.passOutput(
             as: RemoteShellFrames.frames,
             ask: { try await insist($0, in: execSession, for: channel) },
@@ -109,7 +109,7 @@ struct RemoteShell: Sendable {
         _ = try? await ask(.close, in: execSession)
     }
 
-    /// Passes a part of the input on; returns the place after it.
+    /// Forwards a piece of the input and returns the next offset.
     private func pass(
         _ part: ByteBuffer, at start: UInt64, to execSession: ExecSessionHandle,
         for channel: any NIOCore.Channel
@@ -131,7 +131,7 @@ struct RemoteShell: Sendable {
         return end
     }
 
-    /// Repeats a command while a node is busy or silent, for as long as the helper waits.
+    /// Retries a command while the node is busy or unreachable, until `magpie-rsh` is gone.
     private func insist(
         _ command: ExecSessionCommand, in execSession: ExecSessionHandle,
         for channel: any NIOCore.Channel
@@ -144,7 +144,7 @@ struct RemoteShell: Sendable {
                 guard case .refused(.overloaded, _) = answer else { return answer }
             } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code)
             {
-                // A node that stays silent is given up, which ends the attempt.
+                // Retry: if the node stays unreachable, the attempt ends.
             }
             try await channel.writeAndFlush(RemoteShellFrames.probe)
             try await Task.sleep(for: Self.retryInterval)

@@ -9,10 +9,10 @@ enum RemoteShellFrames {
         case exit = 3
     }
 
-    /// A frame that says nothing; writing it fails if the helper is gone.
+    /// An empty frame; writing it fails if `magpie-rsh` is gone.
     static let probe = frame(.output, [])
 
-    /// The frames for an answer, and where to read on; nowhere after the last one.
+    /// The frames for a reply, and the next offset to read; `nil` at the end.
     static func frames(of answer: ExecSessionReply) -> (ByteBuffer, next: UInt64?) {
         guard case .output(let runs, let next, let end) = answer else {
             if case .refused(_, let reason) = answer { return (failure(reason), nil) }
@@ -30,7 +30,7 @@ enum RemoteShellFrames {
         return (buffer, nil)
     }
 
-    /// A message, and the exit code that ssh has for its own failures.
+    /// An error message, and ssh's exit code for its own failures (255).
     static func failure(_ reason: String) -> ByteBuffer {
         var buffer = frame(.errors, Array("magpie-rsh: \(reason)\n".utf8))
         buffer.writeMultipleIntegers(Kind.exit.rawValue, Int32(255))

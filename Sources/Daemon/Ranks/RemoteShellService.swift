@@ -7,14 +7,14 @@ import Synchronization
 
 /// Listens for `magpie-rsh` in each container whose task has a launcher.
 ///
-/// The socket on which a connection arrives decides which ranks it reaches, so there are no credentials.
+/// The socket determines which ranks a connection reaches, so no credentials are needed.
 enum RemoteShellService {
     /// The connections of one container.
     private final class Connections: Sendable {
         let count = Atomic(0)
     }
 
-    /// How many commands one container may run at a time: half of the exec requests that a node relays.
+    /// The limit on one container's commands: half of the exec requests that a node relays.
     static let connectionsMax = 512
 
     /// Listens in a container, if its task has a launcher; blocks.
@@ -45,7 +45,7 @@ enum RemoteShellService {
         let stream = try NIOAsyncChannel<ByteBuffer, ByteBuffer>(
             wrappingChannelSynchronously: channel)
         let isAdmitted = connections.count.add(1, ordering: .relaxed).newValue <= connectionsMax
-        // It ends with its connection, and that with the container.
+        // The task ends with its connection, which ends with the container.
         Task {
             try? await stream.executeThenClose { input, _ in
                 guard !isAdmitted else { return try await shell.serve(input, on: channel) }

@@ -10,7 +10,7 @@ struct ScheduleController: Sendable {
     private let rules: SubmissionRules
     private let trees: ClusterTrees
 
-    /// How many times a preview lists.
+    /// The number of run times in a preview.
     private static let previewCount = 5
     /// The shortest abbreviation of an ID; a mistyped name such as `db` must not match one.
     private static let abbreviationLengthMin = 6
@@ -27,7 +27,7 @@ struct ScheduleController: Sendable {
             owner: schedule.spec.submitter)
     }
 
-    /// The one schedule with this name, or else with an ID that is, begins or ends so.
+    /// Finds a schedule by name, or else by ID or a unique ID prefix or suffix.
     private func schedule(_ name: String) async throws -> ScheduleStatus {
         let found = try await driver.read { node in
             if let known = TaskID(name).flatMap({ node.schedule($0, at: NodeDriver.now) }) {
@@ -66,7 +66,7 @@ struct ScheduleController: Sendable {
         let now = NodeDriver.wallTime
         let timetable = Timetable(
             expression, in: zone, repeatsAfter: mayRepeat && expression.isWildcard ? now : nil)
-        // Matches that daylight saving time skips are all due at one instant.
+        // Run times skipped by daylight saving time are all due at one instant.
         let times = sequence(first: now) { timetable.next(after: $0) }
         return try .json(times.dropFirst().prefix(Self.previewCount).map(Quantities.text))
     }
@@ -141,7 +141,7 @@ struct ScheduleController: Sendable {
         let body: RetryRequest = try await context.decode(orEmpty: RetryRequest())
         let schedule = try await schedule(context.id)
         try context.caller.authorize(priority: schedule.spec.priority)
-        // A node takes a submission in only with its inputs.
+        // Fetch the inputs first: a node accepts a submission only if it has them.
         for tree in schedule.spec.uploads where !schedule.isRemoved {
             guard try await !trees.fetch(tree.digest) else { continue }
             throw Refusal(
@@ -159,7 +159,7 @@ struct ScheduleController: Sendable {
 
     func list(_ context: APIContext) async throws -> Response {
         var views: [ScheduleView] = []
-        // One at a time, so that a long list does not hold the node up.
+        // Read one at a time, so that a long list does not block the core.
         for schedule in try await driver.read({ $0.scheduleList(at: NodeDriver.now) }) {
             if let view = try await driver.read({ ScheduleView(schedule, on: $0) }) {
                 views.append(view.shown(to: context.caller))

@@ -27,7 +27,7 @@ extension ScheduleView {
 }
 
 extension ScheduleRunView {
-    /// Shows a run that is kept; a scheduled one counts as submitted when it was due.
+    /// Describes a retained run; a scheduled run's submission time is its due time.
     init(_ task: TaskStatus, skip: RunSkip?) {
         self.init(task, due: task.submitted, skip: skip)
         if case .manualRun = task.spec.scheduleRole { manual = true }

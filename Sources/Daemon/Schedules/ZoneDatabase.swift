@@ -41,7 +41,7 @@ struct ZoneDatabase: Sendable {
         }
     }
 
-    /// Allows no dot, so that a name cannot lead out of the folder.
+    /// Validates a zone name; dots are rejected to prevent path traversal.
     private static func isWellFormed(_ name: String) -> Bool {
         let parts = name.split(separator: "/", omittingEmptySubsequences: false)
         return name.utf8.count <= ScheduleSpec.zoneSizeBytesMax && !excluded.contains(parts[0])

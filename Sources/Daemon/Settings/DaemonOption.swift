@@ -35,7 +35,7 @@ struct DaemonFlag: Sendable {
     }
 }
 
-/// Why an option cannot have a value; the option and the value are put in front of it.
+/// Why a value is invalid; the message is prefixed with the option and value.
 struct BadValue: Error {
     let cause: String
 

@@ -10,9 +10,9 @@ import Runner
 
 /// Every option of `daemon start` and `daemon join`, in the order of the help.
 ///
-/// From each row follow the flag with its help and completion, the environment variable, the key in
-/// the configuration file, the default and the validation. `DaemonSettings` holds the values, and
-/// checks those that depend on each other.
+/// Each row defines the flag with its help and completion, the environment variable, the
+/// configuration key, the default and the validation. `DaemonSettings` holds the values, and checks
+/// those that depend on each other.
 struct DaemonOptionTable {
     static let all = DaemonOptionTable()
     static let flags = Mirror(reflecting: all).children.compactMap {
@@ -322,9 +322,9 @@ struct DaemonOptionTable {
         help: "Join token. Other local users can briefly see it; prefer --token-file.")
 }
 
-/// The least memory that a node can give: that of the smallest task.
+/// The minimum for `--memory`: that of the smallest task.
 private let memoryBytesMin: UInt64 = 4 << 20
-/// The least disk space that a node can give to the files of tasks.
+/// The minimum for `--files-max`.
 private let filesSizeBytesMin: UInt64 = 1 << 20
 private let share = MachineShare(environment: ProcessInfo.processInfo.environment)
 

@@ -3,9 +3,9 @@ import Model
 import NIOCore
 import NodeIO
 
-/// Addresses as people write them: numbers or names, IPv4 or IPv6 in brackets.
+/// Parses addresses: host names, IPv4, or IPv6 in brackets.
 extension DaemonSettings {
-    /// Reads HOST:PORT; a name stands for the first of its addresses.
+    /// Parses HOST:PORT; a name resolves to its first address.
     static func address(_ text: String, option: String) throws -> PeerAddress {
         let (host, port) = try hostAndPort(text, option: option)
         guard let port else { throw StartFailure("\(option) \(text): expected HOST:PORT") }
@@ -17,10 +17,9 @@ extension DaemonSettings {
         return PeerAddress(ip: first, port: port)
     }
 
-    /// All addresses of the seeds that people named, in their order; a name may stand for several.
+    /// Resolves the seeds to all of their addresses, in order.
     ///
-    /// - Throws: `StartFailure` when one is malformed, or not a single name can be resolved: a name
-    ///   that is unknown today is no reason not to ask the others.
+    /// - Throws: `StartFailure` if a seed is malformed, or if none resolves.
     static func seeds(_ texts: [String]) throws -> [PeerAddress] {
         var found: [PeerAddress] = []
         for text in texts {
@@ -58,7 +57,7 @@ extension DaemonSettings {
         return (String(host), port)
     }
 
-    /// What a name stands for: IPv4 addresses, and IPv6 ones only when there is no other.
+    /// Resolves a host to its IPv4 addresses, or to IPv6 if it has none.
     private static func addresses(of host: String) -> [[UInt8]] {
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
@@ -87,11 +86,11 @@ extension DaemonSettings {
 }
 
 extension DaemonSettings {
-    /// The address that packets towards a peer would carry; nothing is sent.
+    /// The source address for packets to a peer; nothing is sent.
     ///
-    /// An address of IPv6 is only given when the node's sockets take such packets, `isIPv6`.
+    /// Returns an IPv6 address only if `isIPv6` is set.
     static func ownAddress(towards peer: PeerAddress?, isIPv6: Bool) -> [UInt8] {
-        // Addresses of documentation ranges: the route that leads out names the interface.
+        // Routing to a documentation-range address reveals the outgoing interface.
         let outside: [[UInt8]] = [
             [192, 0, 2, 1], [0x20, 0x01, 0x0D, 0xB8] + Array(repeating: 0, count: 11) + [1],
         ]
@@ -102,12 +101,12 @@ extension DaemonSettings {
         return [127, 0, 0, 1]
     }
 
-    /// Whether this machine has an address at this moment.
+    /// Whether this machine currently has the address.
     static func isOwn(_ ip: [UInt8]) -> Bool {
         withSocket(for: ip, port: 0) { Glibc.bind($0, $1, $2) == 0 } ?? false
     }
 
-    /// The address that packets towards another one would carry; `nil` when none leads there.
+    /// The source address for packets to `ip`; `nil` without a route.
     static func source(towards ip: [UInt8]) -> [UInt8]? {
         // Any port but 0; no packet goes there.
         withSocket(for: ip, port: 9) { descriptor, target, sizeBytes in

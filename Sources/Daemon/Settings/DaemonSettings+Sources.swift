@@ -5,12 +5,12 @@ import Secrets
 
 /// Reads options from the environment and from the configuration file.
 extension DaemonSettings {
-    /// The options that a variable or a file can hold: all but the one that names the files.
+    /// Looks up an option that a variable or file may set: any but `config`.
     private static func flag(named name: String) -> DaemonFlag? {
         DaemonOptionTable.flags.first { $0.name == name && name != "config" }
     }
 
-    /// The options that variables `MAGPIE_…` hold; an empty one counts as absent.
+    /// The options set by `MAGPIE_…` variables; an empty one counts as absent.
     static func environment(_ variables: [String: String]) -> OptionTexts {
         var values: OptionTexts = [:]
         for (key, value) in variables where key.hasPrefix("MAGPIE_") && !value.isEmpty {
@@ -58,7 +58,7 @@ extension DaemonSettings {
         return values
     }
 
-    /// The options on those lines of a file that have no error; none for a pipe, which reads only once.
+    /// The options on a file's valid lines; none for a pipe, which can be read only once.
     static func validSettings(inFile path: String) -> OptionTexts {
         let target = URL(filePath: path).resolvingSymlinksInPath()
         guard (try? target.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true,
@@ -79,7 +79,7 @@ extension DaemonSettings {
             throw StartFailure("\(place): unknown option '\(option)'")
         }
         let bare = WrittenValue.bare(written)
-        // A node must keep finding a directory such as "/srv/disk #2".
+        // Keep an existing path such as "/srv/disk #2" as written.
         if bare != written, FileManager.default.fileExists(atPath: written) {
             return (option, written)
         }
@@ -92,6 +92,6 @@ extension DaemonSettings {
         return (option, bare)
     }
 
-    /// The port of nodes that name none.
+    /// The default port of a node.
     static let portUsual: UInt16 = 7946
 }

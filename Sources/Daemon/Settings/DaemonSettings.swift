@@ -6,27 +6,27 @@ import Model
 import NodeIO
 import Runner
 
-/// What an operator has set, checked and with defaults.
+/// The daemon's validated settings, with defaults applied.
 struct DaemonSettings {
     var dataDirectory: String
-    /// Set if this is the node of the machine's service, and the command line names no directory.
+    /// Set if this is the system service's node, and `--data-dir` was not given.
     var service: ServiceStart?
     var name: String
     var bind: PeerAddress
     var advertise: PeerAddress?
     var api: PeerAddress?
-    /// Whether the API speaks neither TLS nor asks for tokens there, on loopback.
+    /// Whether the API is served on loopback without TLS or tokens.
     var isAPIOpen: Bool
     /// The operator's own certificate for the API, and its key; files in PEM.
     var apiCertificate: (certificate: String, key: String)?
-    /// Where the members of a group have the role `user`.
+    /// The socket on which a Unix group's members have the role `user`.
     var userSocket: UserSocket?
     var rootfs: String?
     var capacity: Resources
     var resources: ResourceSettings
     var labels: [String]
     var profile: TimingProfile
-    /// How long the node waits before it takes tasks.
+    /// Decides how long the node waits before it claims a task.
     var policy: StealPolicy
     var volumesAllowed: [String]
     var softwareFolders: [String]
@@ -40,11 +40,11 @@ struct DaemonSettings {
     var retention: Duration?
     /// How much of each task's output is kept, in bytes.
     var logSizeBytesMax: UInt64
-    /// How much images take on disk, in bytes.
+    /// The disk limit for images.
     var imageSizeBytesMax: UInt64
-    /// How much the files and logs of tasks take on disk; `nil` for a quarter of the file system.
+    /// The disk limit for tasks' files and logs; `nil` for a quarter of the file system.
     var filesSizeBytesMax: UInt64?
-    /// The same for the cache of unpacked trees.
+    /// The disk limit for the cache of unpacked trees.
     var unpackedSizeBytesMax: UInt64?
     /// The registry for image names that have none, or `docker.io`.
     var defaultRegistry: RegistryHost
@@ -53,13 +53,13 @@ struct DaemonSettings {
     var takesTasks: Bool
     /// Where `join` finds its token.
     var token: JoinTokenSource
-    /// What the next start compares its options with.
+    /// The options to save, for comparison at the next start.
     var record: StartRecord
 
-    /// How long all labels of a node may be together, in bytes: they travel in every packet about it.
+    /// The limit on a node's total label size; labels are in every packet about the node.
     static let labelsSizeBytesMax = 320
 
-    /// Takes what was given on the command line, else what the environment says, else the file.
+    /// Reads options from the command line, else the environment, else the file.
     init(given: OptionTexts) throws {
         var values = try DaemonSettings.files(DaemonOptionTable.all.config.read(given))
         let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)
@@ -141,7 +141,7 @@ struct DaemonSettings {
         return labels
     }
 
-    /// Whether a text would tear a line of output apart.
+    /// Whether a text has whitespace or control characters.
     static func isUnprintable(_ text: String) -> Bool {
         text.unicodeScalars.contains {
             $0.properties.isWhitespace || $0.properties.generalCategory == .control

@@ -4,14 +4,14 @@ import Secrets
 
 /// Where `daemon join` finds its token (`Docs/Internals/Decisions/0033`).
 enum JoinTokenSource: Equatable, Sendable {
-    /// The option `token`, wherever it stood.
+    /// The option `token`, from any source.
     case text(String)
     /// The option `token-file`.
     case file(String)
-    /// Neither was given: a person is asked, if one is there.
+    /// No token option was given: prompt at the terminal, if any.
     case terminal
 
-    /// The options that name a token; one that is given outranks both of a lower rank.
+    /// The token options; setting either overrides both in lower-priority sources.
     static let options = ["token", "token-file"]
 
     init(text: String?, file: String?) throws {
@@ -23,14 +23,14 @@ enum JoinTokenSource: Equatable, Sendable {
         }
     }
 
-    /// The token of a node that needs one.
+    /// Reads the token, prompting if needed.
     func read() throws -> String {
         do {
             switch self {
             case .text(let text): return text
             case .file(let path): return try SecretInput.file(path)
             case .terminal:
-                // A daemon in a shell's background would be stopped for asking.
+                // Prompt only in the foreground: reading would stop a background process.
                 if tcgetpgrp(0) == getpgrp() {
                     return try SecretInput.input(prompt: "join token: ")
                 }
@@ -43,7 +43,7 @@ enum JoinTokenSource: Equatable, Sendable {
                 + "with --token-file or MAGPIE_TOKEN")
     }
 
-    /// The token of a node that is a member already: nobody is asked, and its file may be gone.
+    /// Reads an existing member's token without prompting; `nil` if its file is gone.
     func readIfAtHand() -> String? { self == .terminal ? nil : try? read() }
 
     /// Overwrites what follows `--token` in this process's command line, which all users can read.

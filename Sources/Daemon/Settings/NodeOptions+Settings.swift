@@ -5,7 +5,7 @@ import Model
 import Runner
 
 extension NodeOptions {
-    /// Spells each value in one way, however the operator wrote it, and leaves defaults out.
+    /// Normalizes each value, and omits defaults.
     init(_ settings: DaemonSettings) {
         self.init()
         let shared = SharedFolder.paths(in: settings.labels)

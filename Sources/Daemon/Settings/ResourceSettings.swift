@@ -18,10 +18,10 @@ struct ResourceSettings {
 
     /// How many bytes of a node's metadata its labels and resources may take together.
     static let sizeBytesMax = 384
-    /// What a resource takes there beside its name, at most.
+    /// The most metadata bytes that a resource takes besides its name.
     private static let entrySizeBytes = 6
 
-    /// Exists where NVIDIA's toolkit writes a spec at each boot, perhaps after the daemon has started.
+    /// Exists if NVIDIA's toolkit writes a CDI spec at each boot, perhaps after we start.
     private static let refreshUnit =
         "/etc/systemd/system/multi-user.target.wants/nvidia-cdi-refresh.service"
 
@@ -29,7 +29,7 @@ struct ResourceSettings {
     init(_ texts: OptionTexts, labels: [String] = []) throws {
         cdiFolders = try DaemonOptionTable.all.cdiFolders.read(texts)
         counts = Dictionary(try DaemonOptionTable.all.resources.read(texts)) { $1 }
-        // GPUs may be found at any later start, which must not fail then.
+        // Always reserve room for `gpu`, so that a later start that finds GPUs does not fail.
         let names = Set(counts.filter { $0.value > 0 }.keys).union([ResourceCounts.gpu])
         guard names.count <= ResourceCounts.countMax else {
             throw StartFailure(
@@ -51,7 +51,7 @@ struct ResourceSettings {
     /// NVIDIA's driver, unless the node is to offer no GPU.
     var driver: GPUDriver? { counts[ResourceCounts.gpu] == 0 ? nil : GPUDriver() }
 
-    /// What a driver says within some time; a count of the operator's outranks `CUDA_VISIBLE_DEVICES`.
+    /// Queries the GPU driver with a timeout; `--resource gpu` overrides `CUDA_VISIBLE_DEVICES`.
     func census(asking driver: GPUDriver?, waiting wait: Duration) -> GPUCensus {
         let visible =
             counts[ResourceCounts.gpu] == nil
@@ -62,7 +62,7 @@ struct ResourceSettings {
         return census
     }
 
-    /// The operator's labels, and that of the GPUs' model unless they have one or leave no room.
+    /// The operator's labels, plus the GPU model's if it fits and none is set.
     func labels(adding model: String?) -> [String] {
         guard let model, model.utf8.count + 2 <= spareBytes,
             !labels.contains(where: { $0.hasPrefix(GPULabel.prefix) })

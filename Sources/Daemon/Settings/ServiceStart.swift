@@ -26,7 +26,7 @@ struct ServiceStart {
         self.environment = environment
     }
 
-    /// Refuses to found a cluster beside the node that the machine has had so far.
+    /// Refuses to bootstrap a cluster if the usual directory already holds a node.
     func checkDirectory(isJoining: Bool) throws {
         guard !isJoining, leavesNodeBehind, !Self.hasNode(directory) else { return }
         throw StartFailure(
@@ -37,7 +37,7 @@ struct ServiceStart {
                 + "rename \(Self.usual)")
     }
 
-    /// What the operator's settings leave unused.
+    /// Warnings about an unused node directory and ignored variables.
     var warnings: [String] {
         var warnings: [String] = []
         if leavesNodeBehind {

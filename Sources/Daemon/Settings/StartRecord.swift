@@ -3,18 +3,18 @@ import Foundation
 import NodeIO
 import Runner
 
-/// The options of one start, kept so that the next can warn of those that it lacks.
+/// The options of one start, saved so that the next start can warn of missing ones.
 ///
-/// They are never applied: leaving an option out must take a permission away.
+/// They are never applied: omitting an option must revoke its permission.
 struct StartRecord: Codable, Equatable {
     private let options: OptionTexts
     /// Whether the systemd unit ran the daemon.
     var isService = false
 
-    /// Its file in the data directory.
+    /// The record's file in the data directory.
     static let fileName = "options.json"
 
-    /// Takes the options of all sources, but no secret, and nothing that a restart does not need.
+    /// Records the merged options, except the join token and `data-dir`.
     init(_ texts: OptionTexts) {
         var options: OptionTexts = [:]
         for flag in DaemonOptions.flags where flag.name != "data-dir" {
@@ -31,7 +31,7 @@ struct StartRecord: Codable, Equatable {
         }
     }
 
-    /// Replaces the last start's record; returns a warning if the disk refuses.
+    /// Replaces the last start's record; returns a warning if the write fails.
     func save(in directory: String) -> String? {
         guard self != Self.saved(in: directory) else { return nil }
         do {
@@ -44,7 +44,7 @@ struct StartRecord: Codable, Equatable {
         }
     }
 
-    /// Names the options that are gone, or have only lost values; a new value is a choice.
+    /// Warns of options that were removed or only lost values; a new value is deliberate.
     func warning(after former: StartRecord) -> String? {
         let lost = DaemonOptions.flags.filter { flag in
             guard flag.name != "config", let before = former.options[flag.name] else {

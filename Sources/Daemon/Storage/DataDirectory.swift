@@ -8,7 +8,7 @@ import Secrets
 /// A node's data directory: made on demand, used by one daemon at a time.
 struct DataDirectory: ~Copyable {
     let path: String
-    /// What the daemon makes of an empty directory; `nil` when it was none.
+    /// Cleans up after a failed first start; `nil` if the directory was not empty.
     let fresh: FreshDirectory?
     private let lock: Descriptor
 
@@ -30,15 +30,15 @@ struct DataDirectory: ~Copyable {
 
     deinit { lock.close() }
 
-    /// How often the lock is tried, 20 ms apart.
+    /// How many times the lock is tried, 20 ms apart.
     private static let lockTriesMax = 25
 
-    /// A child of a daemon that was just killed holds its lock from its fork to its exec.
+    /// Locks with retries: a just-killed daemon's child holds the lock between fork and exec.
     private static func lock(_ path: String) throws -> Descriptor {
         for attempt in 1...lockTriesMax {
             let descriptor = Descriptor(path: "\(path)/lock", O_RDWR | O_CREAT)
             guard let descriptor else { throw unusable(path, "could not write to the directory") }
-            // A start that failed has perhaps removed the file meanwhile: then the lock is on nothing.
+            // Compare inodes: a failed start may have unlinked the file, voiding the lock.
             if flock(descriptor.number, LOCK_EX | LOCK_NB) == 0,
                 Files.inode("\(path)/lock") == Files.inode("/proc/self/fd/\(descriptor.number)")
             {
@@ -103,7 +103,7 @@ struct DataDirectory: ~Copyable {
         return StartFailure("--data-dir \(path): \(what) (\(errorText(code))); \(remedy)")
     }
 
-    /// A directory that is no node's must stay as it is.
+    /// Rejects a directory that has no database and holds unrelated files.
     private static func refuseForeignFiles(_ path: String) throws {
         let names = Files.names(in: path)
         guard !names.contains("state.sqlite"), let foreign = names.filter({ !isOurs($0) }).min()
@@ -121,14 +121,14 @@ struct DataDirectory: ~Copyable {
             "blobs", "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
             "empty-logs", "unstored", "unpacked", StartRecord.fileName,
             "\(StartRecord.fileName).new",
-            // Of earlier builds.
+            // Left by earlier builds.
             "machine-boot", "machine-boot.new",
         ]
         return own.contains(name) || name.hasPrefix("state.sqlite")
             || DataMarks.names.contains(name)
     }
 
-    /// Refuses a directory whose disk has too little room for a node to begin its life there.
+    /// Rejects a directory whose disk is too full for a new node.
     func checkRoom() throws {
         guard let left = DiskSpace(of: path)?.sizeBytes else { return }
         guard left >= DiskSpace.sizeBytesMin else {
@@ -139,7 +139,7 @@ struct DataDirectory: ~Copyable {
         }
     }
 
-    /// Refuses a node's database that has lost its content, which SQLite would take for a new one.
+    /// Rejects a truncated, empty database, which SQLite would treat as new.
     func checkState(at file: String) throws {
         guard !keys.areMissing, Files.size(file) == 0 else { return }
         throw StartFailure(
@@ -152,16 +152,15 @@ struct DataDirectory: ~Copyable {
     /// The node's secret keys.
     var keys: KeyFiles { KeyFiles(path: path) }
 
-    /// The machine's present start, by the kernel's name for it.
+    /// A hash of the kernel's boot ID.
     static func machineBoot() throws -> MachineBoot {
         let kernel = "/proc/sys/kernel/random/boot_id"
         return MachineBoot(mark(of: try String(contentsOfFile: kernel, encoding: .utf8)))
     }
 
-    /// What a copy of this directory does not share: the machine, and the directory's own place
-    /// in its file system.
+    /// A hash of the machine's ID and the directory's inode, which differs for a copied directory.
     ///
-    /// A copy of a whole disk in another (virtual) machine differs by the hardware's identity.
+    /// A whole disk cloned to another (virtual) machine differs by the hardware UUID.
     var machineID: MachineID {
         var text = "\(Files.inode(path))"
         for file in ["/etc/machine-id", "/sys/class/dmi/id/product_uuid"] {
@@ -170,16 +169,16 @@ struct DataDirectory: ~Copyable {
         return MachineID(DataDirectory.mark(of: text))
     }
 
-    /// FNV-1a, and never zero: nobody has an interest in equal marks but the operator's accidents.
+    /// A nonzero FNV-1a hash; it guards against accidents, not attackers.
     private static func mark(of text: String) -> UInt64 { max(text.utf8.fnv1a(), 1) }
 
     /// Reads a small file, if there is one.
     ///
     /// - Parameters:
     ///   - file: Its path.
-    ///   - remedy: What helps when its content is lost.
-    /// - Returns: What it holds; `nil` when there is none, so that one may be made.
-    /// - Throws: `StartFailure` when it is there and can't be read: it must stay as it is.
+    ///   - remedy: The advice to give if the file is unreadable.
+    /// - Returns: The content; `nil` if the file does not exist.
+    /// - Throws: `StartFailure` if it is unreadable; it must then not be overwritten.
     static func read(_ file: String, remedy: String) throws -> Data? {
         if let bytes = Descriptor(path: file)?.read(limit: .max) { return Data(bytes) }
         guard errno == ENOENT else { throw unreadable(file, remedy) }
@@ -193,13 +192,12 @@ struct DataDirectory: ~Copyable {
         return StartFailure("\(file): could not read the file (\(errorText(code))); \(help)")
     }
 
-    /// Writes a small file, for its owner's eyes alone, so that after a crash it is there whole or not
-    /// at all; it is there when this returns.
+    /// Writes a small owner-only file atomically, and fsyncs it.
     ///
     /// - Parameters:
-    ///   - bytes: What it is to hold.
+    ///   - bytes: The new content.
     ///   - file: Its path.
-    /// - Throws: `StartFailure`; the file is as before, or already as it was to be.
+    /// - Throws: `StartFailure`; the file then has either its old or its new content.
     static func write(_ bytes: [UInt8], to file: String) throws {
         let folder = URL(fileURLWithPath: file).deletingLastPathComponent().path
         let temporary = file + ".new"

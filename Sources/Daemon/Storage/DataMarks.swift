@@ -11,7 +11,7 @@ struct DataMarks {
     var host = HostIdentity()
 
     private static let buildName = "node.build"
-    /// Their names, and those of their drafts.
+    /// The marker files' names, including their temporary files.
     static let names = [HostIdentity.fileName, buildName].flatMap { [$0, "\($0).new"] }
 
     /// The folder of this program.
@@ -27,7 +27,7 @@ struct DataMarks {
         Files.text("\(directory)/\(Self.buildName)").flatMap(BuildStamp.init(line:))
     }
 
-    /// What to do if the daemon that has locked the directory is another host's.
+    /// Advice for when another host's daemon has locked the directory.
     func remedy(for user: UserNode) -> String? {
         guard let owner = HostIdentity(owning: directory), owner.isOtherMachine(to: host) else {
             return nil
@@ -50,7 +50,7 @@ struct DataMarks {
             + "that node's ID; if both hosts are to run nodes, give each its own --data-dir"
     }
 
-    /// A start neither waits for the disk here, nor fails when it is full.
+    /// Writes without fsync and ignores errors, so a slow or full disk cannot block a start.
     private func write(_ text: String, to name: String) {
         let path = "\(directory)/\(name)"
         guard (try? Data(text.utf8).write(to: URL(filePath: "\(path).new"))) != nil else { return }

@@ -2,22 +2,22 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// A data directory that held nothing when the daemon came: it goes again when the node never lives.
+/// A data directory that was empty at startup, and is cleaned up if the node never starts.
 ///
-/// A node that has lived may be known to others: whoever was asked to let it in may have done so, though
-/// the answer was lost. Then its key and all else stays, and the next start goes on with it.
+/// Once the node has started, a sponsor may have admitted it even though the reply was lost. So its
+/// key and other files then stay for the next start.
 final class FreshDirectory: Sendable {
     private let path: String
-    /// The directories that were made, outermost first; none when the operator had made it.
+    /// The directories that the daemon created, outermost first.
     private let made: [String]
     private let hasLived = Atomic(false)
 
-    /// What a directory may hold in which no node has begun: an ordinary user's daemon begins twice.
+    /// Entries that still count as empty; a rootless daemon creates some before it re-execs.
     private static let blank: Set<String> = ["lock", "run", lostAndFound]
     /// Belongs to the file system.
     private static let lostAndFound = "lost+found"
 
-    /// Looks at a directory that is locked; `nil` when something is in it, or may be.
+    /// Inspects a locked directory; `nil` if it is not empty or is unreadable.
     init?(_ path: String, made: [String]) {
         guard let names = FreshDirectory.names(in: path),
             names.allSatisfy(FreshDirectory.blank.contains),
@@ -27,17 +27,17 @@ final class FreshDirectory: Sendable {
         self.made = made
     }
 
-    /// The node begins to live: from now on all stays.
+    /// Cancels the cleanup; called when the node starts.
     func keep() { hasLived.store(true, ordering: .sequentiallyConsistent) }
 
-    /// Removes what the daemon has made, unless the node has lived.
+    /// Removes what the daemon created, unless `keep` was called.
     func removeUnlessKept() {
         guard !hasLived.load(ordering: .sequentiallyConsistent) else { return }
         for name in FreshDirectory.names(in: path) ?? []
         where DataDirectory.isOurs(name) && name != "lock" && name != FreshDirectory.lostAndFound {
             try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
         }
-        // Last, and still locked: who waits for it sees that it is gone, and takes a new one.
+        // Unlink the lock last, while held: a waiter then sees it is gone and makes a new one.
         unlink("\(path)/lock")
         for directory in made.reversed() { rmdir(directory) }
     }

@@ -2,10 +2,10 @@ import Foundation
 import Gossip
 import NodeIO
 
-/// The node's secret keys: the one under which it speaks, and the next one while it is being renewed.
+/// The node's secret keys: the current one, and the next one during key rotation.
 ///
-/// A crash leaves one of both in use, never none: the next one is on disk before anybody hears of it,
-/// and takes the place of the first only when the node's database says that it speaks under it.
+/// A crash always leaves a usable key: the next one is on disk before peers learn of it, and
+/// replaces the current one only after the database records the switch.
 struct KeyFiles: Sendable {
     /// The data directory.
     let path: String
@@ -13,30 +13,30 @@ struct KeyFiles: Sendable {
     private var file: String { "\(path)/node.key" }
     private var nextFile: String { "\(path)/node.key.next" }
 
-    /// Whether no key was drawn yet.
+    /// Whether no key has been generated yet.
     var areMissing: Bool { !FileManager.default.fileExists(atPath: file) }
 
-    /// The seed of the present key; drawn at the first start, readable by its owner alone.
+    /// The current key's seed; generated at the first start, and readable only by its owner.
     func seed() throws -> [UInt8] {
         if let seed = try read(file) { return seed }
         return try draw(to: file)
     }
 
-    /// The key that is to take its place, if one was drawn and has not yet.
+    /// The next key, if a rotation is pending.
     func nextKey() throws -> NodeKey? { try read(nextFile).map { NodeKey(seed: $0) } }
 
-    /// The key that is to take its place: the one that waits already, or a new one.
+    /// Returns the pending next key, or generates one.
     func drawNextKey() throws -> NodeKey {
         try nextKey() ?? NodeKey(seed: try draw(to: nextFile))
     }
 
-    /// The seed of a key, if one of the two is it.
+    /// The seed of `key`, if that is the current or next key.
     func seed(of key: PublicKey) throws -> [UInt8]? {
         try [read(file), read(nextFile)].compactMap { $0 }
             .first { NodeKey(seed: $0).publicKey == key }
     }
 
-    /// The node speaks under this key: its file takes the place of the one before.
+    /// Completes a rotation: the next key's file replaces the current one.
     func keep(_ key: PublicKey) throws {
         guard try nextKey()?.publicKey == key else { return }
         guard rename(nextFile, file) == 0 else {

@@ -3,20 +3,20 @@ import NodeIO
 import OperatingSystem
 import Secrets
 
-/// Where a rootless node's data goes when the home folder is on the network, which cannot hold containers' layers.
+/// A rootless node's data directory when home is on the network, which can't hold image layers.
 enum LocalFolder {
     static let path = "/var/tmp/magpie-\(geteuid())"
     static let advice =
         "the home folder is on the network, so the node uses \(path), which the host may clean; if there is a better local folder, set data-dir"
 
-    /// Whether it must take the place of a default directory.
+    /// Whether this folder must be used instead of a default directory.
     static func replaces(_ directory: String) -> Bool {
         let user = UserNode(ProcessInfo.processInfo.environment)
         return geteuid() != 0 && [user.usualDirectory, user.hostDirectory].contains(directory)
             && !Files.exists("\(directory)/state.sqlite") && MountTable.isRemote(directory)
     }
 
-    /// Makes it the default of this host, where later commands and `client cluster up` look.
+    /// Saves this folder as the host's default, for later commands and `client cluster up`.
     static func choose() throws -> String {
         try check(path, making: true)
         let stored = StoredOptions(path: HostLayout().optionsFile)
@@ -25,7 +25,7 @@ enum LocalFolder {
         return path
     }
 
-    /// Makes sure that nobody else has made the folder in `/var/tmp`.
+    /// Checks that no other user owns the folder in `/var/tmp`.
     static func check(_ directory: String, making: Bool = false) throws {
         guard directory == path else { return }
         if making { mkdir(directory, 0o700) }

@@ -1,31 +1,31 @@
 import Model
 import Runner
 
-/// A task that uses the API; it reaches no files of a node but those that it has itself.
+/// A task that calls the API; it may reach only the host files that it already has.
 struct CallingTask: Sendable {
-    /// The ID under which it is listed.
+    /// The ID shown to users.
     let id: TaskID
     let spec: TaskSpec
 
-    /// Whether it has a shared folder as a login shell would.
+    /// Whether the task mounts a shared folder writable, at its host path.
     func shares(_ folder: String) -> Bool {
         spec.volumes.contains(VolumeMount(source: folder, target: folder, isReadOnly: false))
     }
 
-    /// Gives a new task that mounts a node's files this one's account, or refuses it.
+    /// Makes a child that mounts host files inherit this task's account; throws if it gains access.
     func confine(_ child: inout TaskSpec) throws(AccessDenied) {
         child.account = child.usesHostFiles ? spec.account : nil
         try authorize(reaching: child)
     }
 
-    /// Refuses to submit or enter a task that has more of a node's files than this one.
+    /// Refuses to submit or exec into a task with more host file access than this one.
     func authorize(reaching other: TaskSpec) throws(AccessDenied) {
         guard other.usesHostFiles, let excess = excess(of: other) else { return }
         throw AccessDenied.beyondTask(excess)
     }
 
     private func excess(of other: TaskSpec) -> String? {
-        // Not a path below its own: that may be a link that the task has made.
+        // Match paths exactly: a subpath may be a symlink that the task made.
         let foreign = other.volumes.first { volume in
             !spec.volumes.contains {
                 $0.source.utf8.elementsEqual(volume.source.utf8)
@@ -48,7 +48,7 @@ struct CallingTask: Sendable {
             return spec.account == other.account
         }
         let (own, wanted) = (spec.options, other.options)
-        // Without a name the image chooses the user, and the image says who has a name.
+        // An image picks the default user and maps user names, so compare root file systems too.
         let isRoot = own.user == nil && spec.rootfs == .host
         return (isRoot || own.user == wanted.user && spec.rootfs == other.rootfs)
             && (wanted.hasUserNamespace || !own.hasUserNamespace)
@@ -58,7 +58,7 @@ struct CallingTask: Sendable {
 }
 
 extension AccessDenied {
-    /// A task has asked for another that has more than itself.
+    /// The error for a task that tries to reach a more privileged task.
     static func beyondTask(_ excess: String) -> AccessDenied {
         .forbidden(
             "a task cannot submit or enter one that has \(excess), since it lacks that itself; give "

@@ -10,7 +10,7 @@ final class ContainerListeners: Sendable {
     typealias Opener = @Sendable (ContainerID) -> (any NIOCore.Channel)?
 
     private let open: Opener
-    /// Keeps the disk off the core's event loop.
+    /// Keeps disk I/O off the core's event loop.
     private let queue = DispatchQueue(label: "magpie.listeners")
     private let listeners = Mutex<[ContainerID: any NIOCore.Channel]>([:])
 
@@ -20,7 +20,7 @@ final class ContainerListeners: Sendable {
         queue.async { [self] in runner.containers.forEach(listen) }
     }
 
-    /// Those for `magpie-rsh` and for the client.
+    /// The listeners for `magpie-rsh` and for the API.
     static func all(of runner: ContainerRunner, _ driver: NodeDriver, _ api: APIServer?)
         -> [ContainerListeners]
     {
@@ -32,7 +32,7 @@ final class ContainerListeners: Sendable {
         return openers.map { ContainerListeners(runner: runner, open: $0) }
     }
 
-    /// Follows a container's life; returns at once.
+    /// Opens a container's socket on start and closes it on removal, asynchronously.
     func willPerform(_ command: ContainerCommand, on id: ContainerID) {
         switch command {
         case .start: queue.async { [self] in listen(in: id) }

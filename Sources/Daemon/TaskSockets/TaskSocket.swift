@@ -32,7 +32,7 @@ final class TaskSocket: Sendable, ConnectionLimit {
                 .childChannelOption(.allowRemoteHalfClosure, value: true)
                 .childChannelInitializer { [quiet] channel in
                     http.setup(channel: channel, logger: quiet).map { connection in
-                        // It ends with its connection.
+                        // The task ends with its connection.
                         _ = Task { await http.handle(value: connection, logger: quiet) }
                     }
                 }

@@ -11,7 +11,7 @@ package struct Eligibility: Sendable {
     private let labels: [String]
     private let capacity: Resources
     private let faults: [MachineFault]
-    /// This node's level; `nil` for a peer, of which nobody else knows which fields it understands.
+    /// This node's feature level; `nil` for a peer, whose supported fields are unknown.
     private let features: FeatureLevel?
 
     /// The rules for this node.
@@ -50,7 +50,7 @@ package struct Eligibility: Sendable {
         return reasons
     }
 
-    /// Every reason that a member advertises; its drain counts only if nothing else is in the way.
+    /// Why a member can't run the task, by its metadata; a drain is listed only if nothing else is.
     package static func reasons(against spec: TaskSpec, on member: NodeMetadata) -> [Ineligibility]
     {
         let reasons = Eligibility(member, assuming: true).reasons(against: spec)
@@ -154,6 +154,6 @@ package struct Eligibility: Sendable {
 }
 
 extension TaskSpec {
-    /// The files that its software needs of the node; an image or another root brings its own.
+    /// The host files that the task's software needs; none with an image or custom root.
     package var hostFiles: [String] { rootfs == .host ? software?.systemFiles ?? [] : [] }
 }

@@ -11,7 +11,7 @@ package enum Ineligibility: Hashable, Sendable {
     case troubled(NodeTrouble)
     /// The node's machine lacks something that the task needs.
     case faulty(MachineFault)
-    /// The node does not advertise whether it allows what the task needs; `release` if that is why.
+    /// The node does not advertise what it allows; `release` is set if its version is the cause.
     case unconfirmed(release: String?)
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)
@@ -37,7 +37,7 @@ package enum Ineligibility: Hashable, Sendable {
     case capabilityForbidden(String)
     /// The task wants the host's network, which is not allowed.
     case hostNetworkForbidden
-    /// The task wants connections out, which are not allowed.
+    /// The task wants an outbound network, which is not allowed.
     case outboundNetworkForbidden
     /// The task names a disk limit, and the node can't enforce it.
     case noDiskQuotas
@@ -50,12 +50,12 @@ package enum Ineligibility: Hashable, Sendable {
     /// The task has a required field, with this tag, that the node's version does not know.
     case unknownField(String)
 
-    /// Whether resuming the node would lift it.
+    /// Whether the reason is a drain.
     package var isDrain: Bool {
         if case .drained = self { true } else { false }
     }
 
-    /// Whether it is a fault of the node, and no setting.
+    /// Whether the reason is a current problem of the node, not a setting.
     package var isTrouble: Bool {
         if case .troubled = self { true } else { false }
     }
@@ -105,7 +105,7 @@ extension Ineligibility: CustomStringConvertible {
 }
 
 extension Ineligibility {
-    /// What lifts it on the named node; `nil` if it ends by itself.
+    /// How to fix this on the named node; `nil` if it ends by itself.
     package func remedy(on node: String) -> String? {
         func restart(with option: String, _ value: String? = nil) -> String {
             "restart \(node) with --\(option)\(value.map { " " + Self.quoted($0) } ?? "") "
@@ -122,7 +122,7 @@ extension Ineligibility {
         case .drained: "run 'client nodes resume \(node)' when its maintenance is over"
         case .missingLabel(let label) where label.starts(with: "shared-dir="):
             restart(with: "shared-dir", String(label.dropFirst("shared-dir=".count)))
-        // The driver names the model, and a label would not change the cards.
+        // The GPU label comes from the driver, so adding it by hand would not help.
         case .missingLabel(let label) where label.hasPrefix(GPULabel.prefix):
             "ask for another model of GPU ('client nodes --gpus' lists them)"
         case .missingLabel(let label): restart(with: "label", label)

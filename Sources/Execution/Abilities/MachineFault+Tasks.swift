@@ -1,8 +1,8 @@
 import Model
 
-/// What a fault of a machine means for tasks and for people.
+/// Which tasks a machine fault blocks, and its messages.
 extension MachineFault {
-    /// Whether a task needs what the machine with these labels lacks.
+    /// Whether this fault keeps a node with these labels from running the task.
     func obstructs(_ spec: TaskSpec, labels: [String]) -> Bool {
         switch kind {
         // Other nodes fetch files and the logs of arrays from the node's port.
@@ -17,7 +17,7 @@ extension MachineFault {
             spec.rootfs != .host && spec.resources.counts[ResourceCounts.gpu] > 0
         case .gpuDriverMismatch, .gpuDriverAwaited: spec.resources.counts[ResourceCounts.gpu] > 0
         case .peerClosed, .peerRankPortsClosed, .gpuLost, .gpuDriverFailing, .gpuBusy: false
-        // Programs that only draw or monitor do without it.
+        // Programs that only render or monitor need no `/dev/nvidia-uvm`.
         case .gpuUVMMissing: false
         }
     }
@@ -70,7 +70,7 @@ extension MachineFault {
         }
     }
 
-    /// Whether a path lies in the subject, or holds it.
+    /// Whether a path is inside the fault's path, or contains it.
     private func overlaps(_ path: String) -> Bool {
         !subject.isEmpty
             && zip(path.split(separator: "/"), subject.split(separator: "/")).allSatisfy(==)

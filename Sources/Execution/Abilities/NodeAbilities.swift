@@ -3,8 +3,8 @@ import Model
 
 /// What a node can do for a task, and what its operator allows.
 ///
-/// A node knows its own directories and capabilities by name. Peers know fingerprints of them, which
-/// serve explanations and turns, and never permit anything.
+/// A node knows its allowed directories and capabilities by name. Peers get only hashes, which they
+/// use for explanations and claim order, never to grant access.
 package struct NodeAbilities: Sendable {
     /// The bits of `NodeReport.abilities`.
     struct Flags: OptionSet, Sendable {
@@ -28,12 +28,12 @@ package struct NodeAbilities: Sendable {
 
     private let flags: Flags
     private let grants: Grants
-    /// Its machine, if it says.
+    /// The node's CPU architecture, if reported.
     let architecture: String?
-    /// Fingerprints of the system files that a peer says it lacks; `SystemFiles` has this node's.
+    /// Hashes of the system files that a peer lacks; `SystemFiles` has this node's.
     private let missingFiles: [UInt32]
 
-    /// This node's own.
+    /// This node's abilities.
     package init(_ configuration: some ExecutionSettings) {
         let settings: [(Flags, Bool)] = [
             (.runsTasks, configuration.takesTasks),
@@ -52,7 +52,7 @@ package struct NodeAbilities: Sendable {
         (architecture, missingFiles) = (configuration.architecture, [])
     }
 
-    /// A peer's; whatever it does not report counts as `assumption`.
+    /// A peer's abilities; unreported ones default to `assumption`.
     init(_ member: NodeMetadata, assuming assumption: Bool) {
         grants = member.report?.grants.map(Grants.fingerprints) ?? .assumed(assumption)
         architecture = member.report?.architecture
@@ -60,7 +60,7 @@ package struct NodeAbilities: Sendable {
         if let report = member.report {
             flags = Flags(rawValue: report.abilities)
         } else {
-            // Only a drain and --no-tasks make a member say that it takes no tasks.
+            // A member is ineligible only if it is drained or has --no-tasks.
             let runsTasks = member.isEligible || member.drain != nil
             flags = runsTasks ? assumption ? Flags(rawValue: .max) : .runsTasks : []
         }
@@ -76,7 +76,7 @@ package struct NodeAbilities: Sendable {
         NodeAbilities(member, assuming: true).has(.canPause)
     }
 
-    /// Whether a member says that its tasks may have its network.
+    /// Whether a member advertises that it allows host networking.
     package static func allowsHostNetwork(_ member: NodeMetadata) -> Bool {
         NodeAbilities(member, assuming: false).has(.allowsHostNetwork)
     }
@@ -95,12 +95,12 @@ package struct NodeAbilities: Sendable {
         return [.runsTasks, .allowsHostNetwork, .hasUsersToGive].allSatisfy(abilities.has)
     }
 
-    /// What peers are told.
+    /// The abilities as advertised to peers.
     package var report: NodeReport {
         var report = NodeReport(abilities: flags.rawValue, grants: nil)
         report.architecture = architecture
         guard case .named(let directories, let capabilities) = grants else { return report }
-        // A directory begins with a slash, and a capability never does.
+        // One set holds both: only directories begin with a slash.
         report.grants = Set((directories + capabilities).map(Self.key)).sorted()
         return report
     }

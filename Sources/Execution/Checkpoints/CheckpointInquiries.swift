@@ -2,16 +2,16 @@ import Content
 import Model
 import Table
 
-/// Asks the members for a task's checkpoints after its grant, before the attempt chooses one.
+/// Asks peers for a task's checkpoints after a grant, before the attempt chooses one.
 ///
-/// The lock's release can overtake the table's push. An attempt that trusted its own table would then
-/// start too far back, and its first checkpoint would outrank all the work before it.
+/// The lock's release can arrive before the table's update. An attempt that trusted its own table
+/// would start from an old checkpoint, and its first new one would supersede the later work.
 package struct CheckpointInquiries: Sendable {
-    /// Who has not told of its checkpoints.
+    /// Which members did not report their checkpoints.
     package struct Hearing: Sendable {
-        /// The members that were silent or out of reach.
+        /// The members that did not answer or were unreachable.
         var unheard: Set<NodeID> = []
-        /// Whether all that were in reach have answered.
+        /// Whether all reachable peers answered.
         var isComplete = true
     }
 
@@ -20,14 +20,14 @@ package struct CheckpointInquiries: Sendable {
         let end: Instant
         /// The peers that were asked, and have not answered.
         var silent: [NodeID]
-        /// Those, and the members that could not be asked.
+        /// The silent peers, plus the members that could not be asked.
         var unheard: Set<NodeID>
     }
 
     private static let repeatInterval: Duration = .milliseconds(250)
 
     private let wait: Duration
-    /// One for each claim at most.
+    /// The open inquiries by number; at most one per claim.
     private var inquiries: [UInt64: Inquiry] = [:]
 
     init(timing: BlobTiming) {
@@ -55,7 +55,7 @@ package struct CheckpointInquiries: Sendable {
             + inquiry.silent.map { .send(blobs: query, to: $0) }
     }
 
-    /// Joins a peer's answer into the table.
+    /// Merges a peer's answer into the table.
     mutating func answered(_ number: UInt64, by peer: NodeID, _ register: CheckpointRegister)
         -> [Action]
     {

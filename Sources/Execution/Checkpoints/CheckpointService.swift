@@ -4,11 +4,11 @@ import Messaging
 package import Model
 import Table
 
-/// What the supervisor and the trees tell the parts that find and take checkpoints.
+/// A command to `CheckpointService`.
 package enum CheckpointCommand {
     /// Ask the members for the task's checkpoints; ends with the supervisor's `resume`.
     case inquire(ContainerID)
-    /// The program runs.
+    /// The program has started.
     case begin(ContainerID, TaskSpec)
     /// The program has exited; ends with the supervisor's `checkpointTaken`.
     case finish(ContainerID, TaskSpec, ExitStatus)
@@ -16,32 +16,32 @@ package enum CheckpointCommand {
     case copied(ContainerID, copies: Int)
     /// Take a periodic checkpoint now, unless one is being taken.
     case takeNow(ContainerID)
-    /// The store, or a round, has answered a request.
+    /// The blob store, or a multi-rank round, has answered a request.
     case stored(ContainerID, CheckpointRequest, CheckpointResult)
     /// Tell the user something about the attempt's checkpoints.
     case remark(ContainerID, CheckpointRemark)
-    /// Have all ranks carry out a request; ends with `stored`.
+    /// Run a checkpoint request on all ranks; ends with `stored`.
     case startRound(ContainerID, CheckpointRequest)
-    /// A round asks rank 0 itself, whose program may have ended.
+    /// Query rank 0, on this node, for its part; its program may have ended.
     case askOwn(PartQuery, CheckpointRequest.Occasion)
-    /// A rank has answered.
+    /// A rank has reported its part of a checkpoint.
     case answered(PartAnswer)
-    /// A peer has asked or answered.
+    /// A peer's checkpoint query or reply has arrived.
     case received(BlobMessage, from: NodeID)
 }
 
-/// Routes between the parts that find and take checkpoints.
+/// Routes commands to the components that find and take checkpoints.
 package struct CheckpointService: Sendable {
-    /// The deadlines of its parts.
+    /// The checkpoint components' timers.
     package enum Timer: Sendable {
         case taker(CheckpointTaker.Timer)
-        /// A query is to be repeated, or has taken too long.
+        /// Retry or time out an inquiry.
         case inquiry(UInt64)
-        /// The queries of a round are to be repeated.
+        /// Retry a multi-rank round's queries.
         indirect case round(ContainerID, UInt64)
     }
 
-    /// What its parts read at one instant.
+    /// A snapshot of the state that the checkpoint components read.
     struct Context {
         let ranks: RankContext
         let supervisor: ContainerSupervisor
@@ -144,7 +144,7 @@ package struct CheckpointService: Sendable {
             return inquiries.answered(number, by: peer, register)
         case .partQuery(let query):
             let rank = context.supervisor[query.container]
-            // It starts a moment after rank 0, and its end is about to show in its row.
+            // Answer only while the rank runs: it is about to start, or its row will show its end.
             guard rank?.phase ?? .running == .running else { return [] }
             return parts.asked(query, by: peer, rank?.endCause == nil ? rank?.spec : nil)
         case .partAnswer(let answer): return rounds.answered(answer, context.round)

@@ -3,20 +3,20 @@ import Messaging
 package import Model
 import Table
 
-/// Has the checkpoints of this node's attempts stored, and records them in the table.
+/// Takes the checkpoints of this node's attempts, and records them in the table.
 ///
-/// A periodic one is recorded once a second node has its tree, so it never displaces a checkpoint that
-/// would survive this node. A final one is recorded at once; `AttemptEndings` waits for its copy.
-/// With several nodes, rank 0 has `CheckpointRounds` do the storing, and another rank takes only its
+/// A periodic one is recorded once a second node has its tree, so it never displaces a checkpoint
+/// that would survive this node. A final one is recorded at once; `AttemptEndings` waits for its
+/// copy. With `--nodes`, rank 0 stores through `CheckpointRounds`, and other ranks take only their
 /// final part.
 package struct CheckpointTaker: Sendable {
     /// What the taker reads about the rest of the node, for one attempt.
     struct Context {
         /// What the table knows of the task's checkpoints.
         let register: CheckpointRegister
-        /// Whether the program runs, or as rank 0 has succeeded before the others, under a live claim.
+        /// Whether the claim is live, and the program runs or is a finished rank 0 awaiting others.
         let isRunning: Bool
-        /// Whether no other node could take a copy, and this one has a lease all the same.
+        /// Whether this node holds a lease but has no peer that could take a copy.
         let isAlone: Bool
         let storedTrees: TreeRetention
         let wallTime: WallTime
@@ -27,7 +27,7 @@ package struct CheckpointTaker: Sendable {
     package enum Timer: Sendable {
         /// Another interval has passed.
         case interval(ContainerID)
-        /// The store should have answered about the final checkpoint by now.
+        /// The final checkpoint has timed out.
         case finalOverdue(ContainerID)
 
         var attempt: ContainerID {
@@ -50,12 +50,12 @@ package struct CheckpointTaker: Sendable {
         let role: Role
         let spec: CheckpointSpec
         let files: TaskFiles
-        /// The last checkpoint that it recorded, or else the one that it began with.
+        /// The attempt's last recorded checkpoint, or else the one it started from.
         var recorded: Checkpoint?
         /// A later state of the folder that only this node is known to store.
         var pending: (tree: FileTree, time: WallTime)?
         var step = Step.idle
-        /// Whether an interval has passed since the current step's checkpoint was asked for.
+        /// Whether an interval has passed since the last checkpoint request.
         var isDue = false
         var hasRemarked = false
     }
@@ -71,7 +71,7 @@ package struct CheckpointTaker: Sendable {
 
     // MARK: Events
 
-    /// The program runs; `spec.checkpoint.start` is what its folder was last known to hold.
+    /// Starts periodic checkpoints; `spec.checkpoint.start` is the folder's last known state.
     mutating func begin(_ id: ContainerID, _ spec: TaskSpec, at now: Instant) -> [Action] {
         invariant(spec.takesCheckpoints, "\(id) takes periodic checkpoints, which are not its job")
         guard attempts[id] == nil, let attempt = attempt(spec) else { return [] }
@@ -86,7 +86,7 @@ package struct CheckpointTaker: Sendable {
         return awaitInterval(id, context)
     }
 
-    /// The program has exited; ends with the supervisor's `checkpointTaken`.
+    /// Takes the final checkpoint; ends with the supervisor's `checkpointTaken`.
     mutating func finish(
         _ id: ContainerID, _ spec: TaskSpec, _ exit: ExitStatus, _ context: Context
     ) -> [Action] {
@@ -118,7 +118,7 @@ package struct CheckpointTaker: Sendable {
         return attempt.step == .idle ? [next] + awaitInterval(id, context) : [next]
     }
 
-    /// The store has answered.
+    /// Handles the result of a checkpoint request.
     mutating func stored(
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ result: CheckpointResult,
         _ context: Context
@@ -128,10 +128,10 @@ package struct CheckpointTaker: Sendable {
             return []
         }
         let discards = take(result, of: id, context)
-        // It stands in for the final one, should that fail.
+        // Keep the periodic result as a fallback for the final checkpoint.
         guard step != .finishing else { return discards }
         if case .notStored(let failure) = result {
-            // A rank is ending, and the final checkpoint tells what comes of that.
+            // An interruption means that a rank is ending; the final checkpoint reports on it.
             let warning = failure.cause == .interrupted ? [] : note(failure, of: id, context)
             return warning + awaitInterval(id, context)
         }
@@ -145,7 +145,7 @@ package struct CheckpointTaker: Sendable {
         return discards + [.trees(.copy(tree, for: .checkpoint(id), copies: 2))]
     }
 
-    /// The wait for a periodic checkpoint's copy is over, and this many nodes store it.
+    /// Handles the end of a periodic checkpoint's replication, with its number of copies.
     mutating func copied(_ id: ContainerID, copies: Int, _ context: Context) -> [Action] {
         guard attempts[id]?.step == .copying, context.isRunning else { return [] }
         invariant(attempts[id]?.pending != nil, "\(id) waits for the copy of no checkpoint")
@@ -155,7 +155,7 @@ package struct CheckpointTaker: Sendable {
         return record(id, sequence: nextSequence(of: id, context)) + awaitInterval(id, context)
     }
 
-    /// Records a remark, unless the attempt has made one.
+    /// Records a remark; only the attempt's first is kept.
     mutating func remark(_ remark: CheckpointRemark, on id: ContainerID) -> [Action] {
         guard attempts[id]?.hasRemarked == false else { return [] }
         attempts[id]?.hasRemarked = true
@@ -178,7 +178,7 @@ package struct CheckpointTaker: Sendable {
         }
     }
 
-    /// Waits for the next interval, unless that has passed.
+    /// Requests a periodic checkpoint if one is due, or else goes idle.
     private mutating func awaitInterval(_ id: ContainerID, _ context: Context) -> [Action] {
         guard attempts[id]?.isDue == true else {
             attempts[id]?.step = .idle
@@ -193,8 +193,8 @@ package struct CheckpointTaker: Sendable {
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
     ) -> [Action] {
         guard let attempt = attempts[id] else { return [] }
-        // With a pending tree, "unchanged" could refer to either; but a round needs a tree to build on.
-        // And a damaged tree is stored again.
+        // Omit the previous tree if it is damaged, or if a pending one makes "unchanged" ambiguous.
+        // Rank 0 ignores a pending tree, since a round needs a base.
         let isClear = attempt.pending == nil || attempt.role == .rankZero
         let previous = isClear ? attempt.recorded?.tree.digest : nil
         var request = CheckpointRequest(
@@ -205,7 +205,7 @@ package struct CheckpointTaker: Sendable {
         return [.store(.storeCheckpoint(id, request))]
     }
 
-    /// Makes a stored tree the pending one unless it is recorded, and lets go of the one before.
+    /// Makes a stored tree pending unless it is recorded, and releases the previous pending tree.
     private mutating func take(_ result: CheckpointResult, of id: ContainerID, _ context: Context)
         -> [Action]
     {
@@ -257,12 +257,12 @@ package struct CheckpointTaker: Sendable {
         let checkpoint = Checkpoint(token: id.token, sequence: sequence, tree: tree, time: time)
         attempts[id]?.pending = nil
         attempts[id]?.recorded = checkpoint
-        // A rank's part goes into its row alone.
+        // Other ranks record their parts only in their attempt rows.
         guard attempts[id]?.role != .otherRank else { return [] }
         return [.table(.writeCheckpoints(id.task, CheckpointRegister(checkpoint)))]
     }
 
-    /// Sets the task's warning, unless that would change nothing; only a newer checkpoint ends it.
+    /// Sets the task's checkpoint warning if it changed; only a newer checkpoint clears it.
     private func note(
         _ failure: CheckpointFailure, of id: ContainerID, sequence: UInt64? = nil,
         _ context: Context
@@ -277,9 +277,9 @@ package struct CheckpointTaker: Sendable {
         return (attempts[id]?.role == .otherRank ? [] : [write]) + [.warning(about: id.task, text)]
     }
 
-    /// A sequence above all that the attempt has used.
+    /// A sequence number above all that the attempt has used.
     ///
-    /// A crash may keep a checkpoint off this disk that peers have heard of. So the sequence follows the
+    /// A crash may lose a checkpoint locally that peers already know. So the number follows the
     /// machine's clock, which runs for as long as the container does.
     private func nextSequence(of id: ContainerID, _ context: Context) -> UInt64 {
         let known = context.register.lastSequence(of: id.token) ?? 0
@@ -291,7 +291,7 @@ package struct CheckpointTaker: Sendable {
 }
 
 extension Action {
-    /// Keeps a folder with its task, although no attempt starts from it by itself.
+    /// Keeps a folder with its task, but no attempt resumes from it automatically.
     static func setAside(
         _ folder: Checkpoint, of task: TaskID, because cause: SetAsideCheckpoint.Cause
     ) -> Action {

@@ -3,16 +3,16 @@ import Table
 
 /// Which checkpoint an attempt starts from, and whether a newer one may exist.
 struct Resumption: Sendable {
-    /// Best first; the attempt starts from the first, or from nothing.
+    /// The usable checkpoints, best first.
     private var candidates: [Checkpoint]
     private var caveat: CheckpointStart.Caveat?
 
-    /// Chooses from what the table knows once the members have added theirs.
+    /// Chooses from the table, after peers' checkpoints were merged in.
     init(for claim: Claim, _ record: TaskRecord, _ hearing: CheckpointInquiries.Hearing) {
         candidates = record.checkpoints
         let newest = candidates.first == claim.spec.checkpoint?.start ? nil : candidates.first
         guard !hearing.unheard.isEmpty else { return }
-        // The lock's count does not tell of preempted attempts, so any silent peer may have run one.
+        // The lock does not count preempted attempts, so any silent peer may have run one.
         if claim.spec.isPreemptible && !hearing.isComplete
             || Resumption.mayLack(after: newest, claim, record, hearing.unheard)
         {
@@ -20,10 +20,10 @@ struct Resumption: Sendable {
         }
     }
 
-    /// The checkpoint to put in place.
+    /// The checkpoint to restore.
     var checkpoint: Checkpoint? { candidates.first }
 
-    /// What the attempt's row says.
+    /// The starting point to record in the attempt's row.
     var start: CheckpointStart { CheckpointStart(time: checkpoint?.time, caveat: caveat) }
 
     /// The chosen checkpoint can't be fetched: takes the next older one, or none.
@@ -32,7 +32,7 @@ struct Resumption: Sendable {
         caveat = .newestLost
     }
 
-    /// Whether an attempt since the newest known checkpoint may have recorded one that nobody told of.
+    /// Whether an attempt since the newest known checkpoint may have an unreported one.
     private static func mayLack(
         after newest: Checkpoint?, _ claim: Claim, _ record: TaskRecord, _ unheard: Set<NodeID>
     ) -> Bool {
@@ -40,10 +40,10 @@ struct Resumption: Sendable {
             $0.token >= newest?.token ?? .zero && $0.token < claim.id.token
                 && ($0.started != nil || $0.ended == nil)
         }
-        // A row that its node wrote after the final checkpoint names that.
+        // Rows written after the final checkpoint name it; look at the other rows.
         let open = rows.filter { $0.outputs.checkpoint == nil && $0.phase <= .lost }
         if open.contains(where: { unheard.contains($0.node) }) { return true }
-        // Otherwise only an attempt whose row has not arrived can have.
+        // Otherwise only an attempt whose row has not arrived can have a newer checkpoint.
         let first = newest == nil ? 1 : rows.first { $0.token == newest?.token }?.count.used
         guard let first, claim.id.token.generation == newest?.token.generation ?? 1 else {
             return true

@@ -3,13 +3,13 @@ import Table
 
 /// What becomes of a container that an earlier daemon left behind.
 enum Adoption {
-    /// No open task has an attempt for it.
+    /// No open task has an attempt for the container.
     case discard
-    /// Its program runs on; the actions bring the table and the timers up to date.
+    /// The program keeps running; the actions update the table and the timers.
     case resume(Allocation, [Action])
-    /// It must be killed, for the allocation's `endCause`.
+    /// The container must be killed, for the allocation's `endCause`.
     case kill(Allocation, because: EndCause)
-    /// It has ended, and its last event has yet to be handled.
+    /// The container has ended, and its last event is still unhandled.
     case ended(Allocation)
 
     init(
@@ -29,7 +29,7 @@ enum Adoption {
         allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
         allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
         allocation.claim.resumeRank(of: record, row, table)
-        // It may hold more devices than it asked for, if its record was unreadable.
+        // The container may hold more devices than requested, if its record was unreadable.
         allocation.claim.spec.resources.counts =
             mutation.isOn(.forgetsInheritedCounts)
             ? ResourceCounts() : record.spec.resources.counts.covering(container.devices)
@@ -37,7 +37,7 @@ enum Adoption {
         case .started where allocation.endCause != .forfeited:
             self = Adoption.resuming(allocation, age: container.age, row, record, context)
         case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause:
-            // A container that was created and never started is no attempt.
+            // A container that never started does not count as an attempt.
             if container.state == .created { allocation.phase = .creating }
             let cause = allocation.endCause ?? .handedBack
             allocation.endCause = cause
@@ -52,7 +52,7 @@ enum Adoption {
     ) -> Adoption {
         let id = allocation.id
         var allocation = allocation
-        // The wall clock may have been set since the start, so it is the last resort.
+        // Prefer the container's age: the wall clock may have been set since the start.
         let runTime = max(age ?? allocation.started.map { context.wallTime - $0 } ?? .zero, .zero)
         var actions: [Action] = [.replicateLog(id)]
         if row.phase < .running {

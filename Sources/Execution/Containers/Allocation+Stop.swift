@@ -2,14 +2,14 @@ import Messaging
 import Model
 
 extension Allocation {
-    /// The commands and timers that end its container.
+    /// The commands and timers that stop the allocation's container.
     func stop(because cause: EndCause, at now: Instant) -> [Action] {
         guard claim.rank?.exit == nil else { return [.container(id, .noteEnd(cause))] }
         let (graceEnd, abortTime) = (now + spec.grace, ContainerSupervisor.abortTimeMax)
         switch phase {
         case .creating: return [.timer(.supervisor(.creationOverdue(id)), due: now + abortTime)]
         case .starting where cause != .forfeited:
-            // It may be running already. `.started` will find the cause, and stop it.
+            // The container may already run; the `.started` event will then stop it.
             return [.timer(.supervisor(.graceEnded(id)), due: graceEnd + abortTime)]
         case .running where cause != .forfeited:
             return [
@@ -23,7 +23,7 @@ extension Allocation {
 }
 
 extension ContainerID {
-    /// Records the cause first: the next daemon would take the kill for the program's own exit.
+    /// Records the cause, then kills, so that a restarted daemon does not see a normal exit.
     func kill(because cause: EndCause) -> [Action] {
         [.container(self, .noteEnd(cause)), .container(self, .kill)]
     }

@@ -13,11 +13,11 @@ package struct Claim: Sendable {
     let count: AttemptCount
     /// How often the task was preempted before.
     package var preemptionCount: UInt32 = 0
-    /// The containers that must end before its own is created.
+    /// The containers that must end before this claim's is created.
     package var preemptions: [Preemption] = []
-    /// The `shortName` of each GPU on which its array keeps failing.
+    /// The `shortName` of each GPU on which the task's array keeps failing.
     package var avoidedGPUs: Set<String> = []
-    /// What it waits for as a rank; `nil` without `--nodes`.
+    /// The rank's coordination state; `nil` without `--nodes`.
     package var rank: RankDuty?
 
     /// Describes a grant.
@@ -32,7 +32,7 @@ package struct Allocation: Sendable {
     package enum Phase: Hashable {
         /// The container waits for its image and inputs, is being created, or waits to be started.
         case creating
-        /// The runner was told to start it.
+        /// The runner was asked to start the container.
         case starting
         /// The program runs.
         case running
@@ -45,7 +45,7 @@ package struct Allocation: Sendable {
     package var claim: Claim
     /// When the claim was granted.
     let claimed: WallTime
-    /// The machine's count of pressure reports when the task's resources were reserved.
+    /// How many pressure reports the node had seen when it reserved the task's resources.
     package let pressureReports: Int
     /// How far the container has come.
     package var phase: Phase
@@ -57,7 +57,7 @@ package struct Allocation: Sendable {
     var yieldedUntil: Instant?
     /// Why the node decided to end the container, once it has.
     package var endCause: EndCause?
-    /// When it decided so; `nil` when an earlier daemon did.
+    /// When the node decided to end the container; `nil` if an earlier daemon did.
     var endDecided: Instant?
     /// When the program started.
     package var started: WallTime?
@@ -69,19 +69,19 @@ package struct Allocation: Sendable {
     var note = ""
     /// What the container's processes consumed, once that is known.
     package var usage: ResourceUsage?
-    /// Its GPUs, and their use.
+    /// The container's GPUs, and their use.
     var gpus = GPUMeter()
-    /// How long unpacking its parents' outputs may take.
+    /// How long unpacking the parent tasks' outputs may take.
     var importTime = Duration.zero
-    /// The longest grace period of the tasks that are preempted for it.
+    /// The longest grace period of the tasks preempted for this one.
     var victimGrace = Duration.zero
-    /// Its choice among the task's checkpoints, once the members have been asked.
+    /// The checkpoint to resume from, once peers have been asked.
     var resumption: Resumption?
-    /// Where it began, once its container exists, if the task has checkpoints.
+    /// The checkpoint that the attempt started from; set once its container exists.
     var start: CheckpointStart?
-    /// Whether it is frozen.
+    /// Whether the container is frozen.
     package var pause = PauseState()
-    /// Whether it would pause on another node.
+    /// Whether the task asks to be paused, but this node has no cgroup freezer.
     var lacksFreezer = false
 
     /// How many signals are queued for a program; more are dropped.
@@ -97,18 +97,18 @@ package struct Allocation: Sendable {
 
     /// Whether the node stops the task so that it starts over elsewhere.
     ///
-    /// One that a forced drain stops for good keeps its outputs.
+    /// A task that a forced drain stops for good keeps its outputs.
     var isHandedBack: Bool {
         endCause == .handedBack || endCause == .withdrawn || endCause?.preemptor != nil
             || [.drained, .displaced, .orphaned].contains(endCause) && survivesLoss
     }
 
-    /// Takes in what the runner tells about a container besides its steps.
+    /// Applies the runner's events that do not change the phase.
     mutating func learn(_ event: ContainerEvent) {
         switch event {
         case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
         case .killed(let cause): endCause = endCause ?? cause
-        // The other ranks have been stopped meanwhile, and a forfeited claim has no result.
+        // Keep the cause for a rank, whose peers were stopped, and for a forfeited claim.
         case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
         case .used(let used): usage = used
         case .stopped(let time): ended = time
@@ -116,7 +116,7 @@ package struct Allocation: Sendable {
         }
     }
 
-    /// The program has started: it gets the signals that waited, its row and its timers.
+    /// Handles the program's start: sends queued signals, writes the row and sets timers.
     mutating func run(_ context: ExecutionContext) -> [Action] {
         var actions: [Action] = signals.map { .container(id, .signal($0)) }
         (phase, started, signals) = (.running, context.wallTime, [])
@@ -139,14 +139,14 @@ package struct Allocation: Sendable {
     /// Starts the periodic checkpoints, if the task has any.
     var checkpointing: [Action] { spec.takesCheckpoints ? [.checkpoints(.begin(id, spec))] : [] }
 
-    /// Adds its parents' outputs to the task's inputs.
+    /// Adds the parent tasks' outputs to the task's inputs.
     mutating func take(_ outputs: ParentOutputs) {
         claim.spec.files?.imports = outputs.imports
         importTime = outputs.unpackTime
         note = outputs.notice
     }
 
-    /// Has the container created with the chosen checkpoint.
+    /// Sets the checkpoint that the container is created with.
     mutating func take(_ chosen: Resumption) {
         resumption = chosen
         claim.spec.checkpoint?.start = chosen.checkpoint
@@ -157,9 +157,8 @@ package struct Allocation: Sendable {
 
     /// Whether the program had exited before the node decided to end it.
     ///
-    /// A daemon that was frozen decides before it hears of the exit. Both times are read on the
-    /// wall clock as it is now, since it may have been set after the decision. The margin covers
-    /// the imprecision of file times.
+    /// A daemon that was frozen decides before it sees the exit. Both times use the current wall
+    /// clock, which may have been set since. The margin covers imprecise file times.
     func exitedBeforeDecision(by clock: WallClock) -> Bool {
         guard let ended, let endDecided, !outlastsExit else { return false }
         return clock.time(at: endDecided) - ended > .seconds(1)
@@ -194,7 +193,7 @@ extension Allocation {
         (usage, gpus) = (container.usage, GPUMeter(container.devices))
         ended = container.ended
         if !row.phase.isTerminal { note = row.reason.text }
-        // The program takes that for the end of its input, and may succeed with a part of it.
+        // The restart closed stdin; the program sees EOF, and may succeed on partial input.
         if case let closed = AttemptFact.inputClosed.rawValue, spec.options.hasInput,
             spec.options.terminal == nil, !AttemptFact.inputClosed.isSaid(by: note)
         {

@@ -6,27 +6,27 @@ import Table
 
 /// Takes each attempt from its program's exit to its close or release.
 ///
-/// The order is: take the final checkpoint, store the outputs, write the terminal row, copy all that to
-/// a second node, tell the lock. The waits are bounded, and a lost lease ends none: the result stands.
+/// In order: take the final checkpoint, store the outputs, write the terminal row, copy all that to
+/// a second node, notify the lock. Each wait is bounded, and losing the lease cancels none.
 struct AttemptEndings: Sendable {
     private enum Step: Sendable {
-        /// The store is reading the container; with the attempt's last checkpoint, once that is known.
+        /// The outputs are being stored; has the attempt's last checkpoint, once known.
         case storing(Allocation, ExitStatus, Checkpoint?)
-        /// The store is reading a container that was killed; with the runner's reason, if it vanished.
+        /// A killed container's files are being stored; `reason` is set if it vanished.
         case salvaging(Allocation, reason: String?)
-        /// The row is written, and the lock is told once these trees are copied.
+        /// The row is written; `settlement` goes to the lock once these trees are copied.
         case copying(Set<BlobDigest>, settlement: Action)
     }
 
-    /// How long a task's last attempt waits for its copies, which then go on behind the close.
+    /// How long a task's last attempt waits for its copies, which continue after the close.
     ///
-    /// If its node is lost meanwhile, the lock closes such a task as lost, whatever the row says.
+    /// If its node is lost meanwhile, the lock closes the task as lost, whatever the row says.
     static let lastAttemptWait: Duration = .seconds(1)
 
     private let timing: BlobTiming
     private let mutation: NodeMutation?
     private var steps: [ContainerID: Step] = [:]
-    /// The attempts among those whose claim no session of this node holds.
+    /// The attempts in `steps` whose claim no session of this node holds.
     private var unclaimed: Set<ContainerID> = []
 
     init(timing: BlobTiming, mutation: NodeMutation?) {
@@ -47,7 +47,7 @@ struct AttemptEndings: Sendable {
 
     // MARK: Events
 
-    /// The program has exited; with a failure, it never started.
+    /// Handles the program's exit; a `failure` means that it never started.
     mutating func begin(
         _ allocation: Allocation, _ exit: ExitStatus, failure: String?,
         _ context: ExecutionContext, _ table: TaskTable
@@ -55,11 +55,11 @@ struct AttemptEndings: Sendable {
         let (id, spec) = (allocation.id, allocation.spec)
         let row = table.attempt(id)
         let reported = row?.outputs ?? AttemptOutputs()
-        // An earlier daemon may have reported the end already, and its outputs stand.
+        // If an earlier daemon already reported the end, keep its outputs.
         let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
         guard failure == nil, allocation.phase != .creating, !isReported,
             allocation.endCause != .forfeited,
-            // A chunk's row is collected early, and its outcome must say what became of its log.
+            // A chunk's row is collected early, so its outcome must record its log.
             spec.files != nil || spec.kind.isFolded || context.storesLogs
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
@@ -72,7 +72,7 @@ struct AttemptEndings: Sendable {
         return (needsMark ? markExit(of: id, table) : []) + storeOutputs(of: allocation, context)
     }
 
-    /// The task's last attempt is lost on a node that lives: its files are all that is left of it.
+    /// Stores the files of a task's last attempt, which was lost although its node is up.
     mutating func salvage(
         _ allocation: Allocation, reason: String?, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
@@ -81,7 +81,7 @@ struct AttemptEndings: Sendable {
         let id = allocation.id
         steps[id] = .salvaging(allocation, reason: reason)
         let unleased: [Action] = allocation.endCause == .forfeited ? [.unleasedContainerEnded] : []
-        // An earlier daemon may have reported them already.
+        // An earlier daemon may have reported the outputs already.
         let reported = table.attempt(id)?.outputs ?? AttemptOutputs()
         return unleased
             + (reported.isEmpty
@@ -97,18 +97,18 @@ struct AttemptEndings: Sendable {
         return storeOutputs(of: allocation, context)
     }
 
-    /// Goes on with an attempt whose row an earlier daemon wrote, and whose container is gone.
+    /// Resumes ending an attempt whose row an earlier daemon wrote, and whose container is gone.
     mutating func resume(_ allocation: Allocation, of record: TaskRecord, at now: Instant)
         -> [Action]
     {
         let id = allocation.id
         let trees = record.latestAttempt?.outputs.trees ?? []
-        // Until a session keeps the claim.
+        // Unclaimed until a new session keeps the claim.
         unclaimed.insert(id)
         return copy(trees, of: allocation, then: .lock(LeaseKeeper.giveBack(id, record)), at: now)
     }
 
-    /// The store has answered; a late answer changes nothing.
+    /// Handles the stored outputs; a reply after the timeout is ignored.
     mutating func stored(
         _ id: ContainerID, _ outputs: AttemptOutputs, _ context: ExecutionContext
     ) -> [Action] {
@@ -121,14 +121,14 @@ struct AttemptEndings: Sendable {
         }
         guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         outputs.checkpoint = checkpoint
-        // The note has shown the notice so far, and a reason has no room for it twice.
+        // Drop the notice from the note: the outputs carry it now, and it does not fit twice.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
         }
         return report(allocation, exit, reason: "", outputs, context)
     }
 
-    /// The store has not answered in time: the exit stands without outputs.
+    /// Storing has timed out: reports the exit without outputs.
     mutating func storeOverdue(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
         let allocation: Allocation
         switch steps[id] {
@@ -152,13 +152,13 @@ struct AttemptEndings: Sendable {
         return trees.isEmpty ? endCopyWait(id) : []
     }
 
-    /// Tells the lock without waiting any longer; the copies go on.
+    /// Settles with the lock without waiting any longer; copying continues.
     mutating func endCopyWait(_ id: ContainerID) -> [Action] {
         guard case .copying(_, let settlement) = steps[id] else { return [] }
         return settle(id, settlement)
     }
 
-    /// No session holds the claim any more; `nil` unless the attempt is storing or copying.
+    /// Handles the loss of the claim; `nil` unless the attempt is storing or copying.
     mutating func forfeit(_ id: ContainerID, _ table: TaskTable) -> [Action]? {
         guard steps[id] != nil else { return nil }
         unclaimed.insert(id)
@@ -179,7 +179,7 @@ struct AttemptEndings: Sendable {
         ]
     }
 
-    /// Tells the other nodes that the program has exited, so that none of them runs it again.
+    /// Publishes the program's exit, so that no other node runs it again.
     private func markExit(of id: ContainerID, _ table: TaskTable) -> [Action] {
         guard case .storing(_, let exit, _) = steps[id], let row = table.attempt(id)?.marking(exit)
         else { return [] }
@@ -198,10 +198,10 @@ struct AttemptEndings: Sendable {
             case .timedOut where exit.code != 0, nil: .supervisor(.removeOnceStored(id))
             case .outOfMemory, .displaced, .filledDisk, .tooManyProcesses:
                 .supervisor(.removeOnceStored(id))
-            // Until the row is on disk, only the container leads a restarted daemon to the outputs.
+            // Until the row is on disk, a restarted daemon finds the outputs only by the container.
             case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
-            // If the cause could not be recorded, a restarted daemon would take the container's
-            // exit for the program's own, or for a success.
+            // Remove it now: if the cause was not recorded, a restarted daemon would mistake the
+            // kill for the program's own exit, or for a success.
             case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut, .preempted,
                 .ranksEnded, .orphaned, .abandoned:
                 .container(id, .remove)
@@ -240,19 +240,19 @@ struct AttemptEndings: Sendable {
 }
 
 extension Allocation {
-    /// Whether its files are stored even if it is killed with its lease, its guard or its monitor.
+    /// Whether files are stored even if the lease, the guard or conmon is lost.
     var keepsFilesIfLost: Bool { phase == .running && filesToKeep != nil && !survivesLoss }
 
-    /// A task that is handed back starts over elsewhere, and must not wait for its files.
+    /// The files to store; none for a handed-back task, which starts over and must not wait.
     ///
-    /// With checkpoints it goes on instead, so no later attempt writes those files again.
+    /// A task with checkpoints keeps them: it resumes, so no later attempt writes them again.
     fileprivate var filesToKeep: TaskFiles? {
         isHandedBack && spec.checkpoint == nil ? nil : spec.files
     }
 }
 
 extension AttemptRow {
-    /// This row with `isStoringOutputs`; `nil` when it has that already, or is terminal.
+    /// This row marked as storing outputs; `nil` if it already is, or is terminal.
     fileprivate func marking(_ exit: ExitStatus) -> AttemptRow? {
         guard !phase.isTerminal, !isStoringOutputs else { return nil }
         var row = self

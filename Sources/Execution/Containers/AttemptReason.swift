@@ -4,7 +4,7 @@ package import Model
 package enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
     static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
-    /// Shorter than what the node itself may write on its return, because the longer row wins.
+    /// Kept short: the longer row wins a merge, and the returning node's own reason should win.
     package static let nodeLost = "its node was lost"
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
@@ -25,11 +25,11 @@ package enum AttemptReason {
         + "processes and threads; start fewer, or limit them with --pids"
 
     static let victimsLinger = "the tasks that were preempted for it have not ended"
-    /// The reason of a claim that need not wait for its victims.
+    /// The reason for releasing a preemptor's claim when another node has room.
     package static let roomElsewhere = "a node became free before the preempted tasks had ended"
-    /// The reason of a claim that would have delayed the task whose room it had.
+    /// The reason for releasing a backfill claim that would delay the task the room is kept for.
     package static let lateForBackfill = "was not ready in time to use room kept for another task"
-    /// The reason of a rank 0 whose other ranks have lost their room.
+    /// The reason for releasing rank 0 when too few nodes have room for the other ranks.
     package static let roomTaken = "too few nodes had room left for its ranks"
 
     static let rankStopped = "stopped with the other ranks"
@@ -41,12 +41,12 @@ package enum AttemptReason {
         "gave way to task \(task) before it started"
     }
 
-    /// A failure in words.
+    /// The reason text of a failure, by default its exit code.
     package static func failure(_ reason: String, _ exit: ExitStatus) -> String {
         reason.isEmpty ? "exited with code \(exit.code)" : reason
     }
 
-    /// The reason of an attempt that is lost, since a pause may be the cause of its failure.
+    /// The reason of an attempt that counts as lost, since a pause may have caused its failure.
     package static func disturbed(_ failure: String) -> String {
         "it ended during a pause or right after it (\(failure))"
     }

@@ -3,10 +3,10 @@ import Lock
 package import Model
 import Table
 
-/// Tells the cluster how an attempt is going: first the task table, then the lock.
+/// Reports an attempt's progress: first to the task table, then to the lock.
 ///
-/// An attempt that has ended either closes its task, or releases the claim so that the task can
-/// run again.
+/// An attempt that has ended either closes its task, or releases the claim so that the task can run
+/// again.
 struct AttemptReport {
     /// How the end of an attempt is reported.
     struct Ending {
@@ -21,7 +21,7 @@ struct AttemptReport {
 
     let allocation: Allocation
     private let context: ExecutionContext
-    /// What the attempt has left; row and outcome both carry it.
+    /// The attempt's outputs; both row and outcome carry them.
     private let outputs: AttemptOutputs
 
     init(
@@ -33,7 +33,7 @@ struct AttemptReport {
         self.context = context
     }
 
-    /// The program has exited, or could not be started.
+    /// The ending for a program that exited or could not be started.
     func exited(_ exit: ExitStatus, reason: String) -> Ending {
         if let ending = endingByRanks(exit) { return ending }
         return switch allocation.endCause {
@@ -55,7 +55,7 @@ struct AttemptReport {
         // A program that exited with 0 did so before the runner's kill reached it.
         case _ where exit.code == 0 && reason.isEmpty:
             ended(.success, as: .complete, exit: exit, reason: "")
-        // It restarts as after the loss of its node; the row's exit and usage tell what it needs then.
+        // Restart as after a node loss; the row's exit and usage show the memory it needs.
         case .displaced:
             ended(.loss, as: .failed, exit: exit, reason: AttemptReason.displaced)
         case .filledDisk:
@@ -67,10 +67,10 @@ struct AttemptReport {
         }
     }
 
-    /// The container is gone, and its exit status with it; without a reason, for lack of a lease.
+    /// The ending for a container that vanished; a `nil` reason means that the lease ended.
     func vanished(reason: String?) -> Ending {
         if allocation.phase == .creating, let ending = endingByRanks(nil) { return ending }
-        // The runner knows only that the guard has ended, and not that its deadline had come.
+        // The runner sees only that the guard exited, not that its deadline had passed.
         let isGuardDue = context.guardDeadline.map { $0 <= context.now } ?? false
         let isFenced = allocation.isLeaseBound && allocation.started != nil && isGuardDue
         let reason = isFenced ? leaseReason : reason ?? leaseReason
@@ -113,7 +113,7 @@ struct AttemptReport {
 
     // MARK: Endings
 
-    /// Whatever its exit code, the attempt is not counted, as if it had never run.
+    /// The ending for a preempted attempt, which is not counted, whatever its exit code.
     private func preempted(for task: TaskID) -> Ending {
         guard allocation.started != nil else {
             return neverRan(reason: AttemptReason.gaveWay(to: task), backoff: .zero)
@@ -147,7 +147,7 @@ struct AttemptReport {
                 after: end, backoff: end == .loss || !standsForItself ? .zero : backoff))
     }
 
-    /// The claim no longer belongs to this node, so the lock is not told.
+    /// The ending for a claim that this node has lost; the lock is not notified.
     private func forfeited(reason: String) -> Ending {
         Ending(row: row(.lost, reason: reason), settlement: .unleasedContainerEnded)
     }
@@ -197,10 +197,10 @@ struct AttemptReport {
         return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
     }
 
-    /// If not, it is released after every attempt, and closed with its owner.
+    /// False if the task is released after every attempt, and closed with its owning task.
     private var standsForItself: Bool { allocation.spec.kind.standsForItself }
 
-    /// Release 0.1.0 would show a field as text.
+    /// The GPU usage; omitted while a 0.1.0 node might show the field as text.
     private var gpus: GPUUsage? { context.storesLogs ? allocation.gpus.usage : nil }
 
     private var leaseReason: String {
@@ -217,9 +217,9 @@ struct AttemptReport {
         RestartBackoff.delay(started: allocation.started, ended: endTime, allocation.claim.count)
     }
 
-    /// When the program ended, for display; this may be long before the node heard of it.
+    /// When the program ended, for display; this may be long before the node noticed.
     ///
-    /// A node that was frozen wakes up to containers that its guard killed long ago.
+    /// A frozen node may wake to find containers that its guard killed long ago.
     var endTime: WallTime {
         let latest = context.wallTime
         var end = min(allocation.ended ?? latest, latest)

@@ -2,7 +2,7 @@ import Model
 import Table
 
 extension Claim {
-    /// Tells a Slurm job how often it has started before; its supervisor does not ask the API.
+    /// Sets `SLURM_RESTART_COUNT` for a job, whose supervisor does not query the API.
     mutating func countRestarts(in table: TaskTable) {
         guard spec.isSupervisedJob, let record = table.record(id.task) else { return }
         let count = record.attempts.count { $0.token < id.token && $0.started != nil }

@@ -6,12 +6,12 @@ import Table
 
 /// Takes each claim from its grant until its container exists.
 ///
-/// A claim waits in turn for the members to tell of its checkpoints, for its image and trees, and for
-/// the tasks that are preempted for it. The supervisor owns the allocations, and lends one at a time.
+/// A claim waits in turn for peers' checkpoint reports, for its image and trees, and for its
+/// victims to end. The supervisor owns the allocations, and passes in one at a time.
 struct ContainerPreparer: Sendable {
-    /// What has come of a step.
+    /// The outcome of a preparation step.
     enum Result {
-        /// The claim waits on, or its container is being created.
+        /// The claim keeps waiting, or its container is being created.
         case goesOn([Action])
         /// The attempt ends without a container.
         case ends([Action])
@@ -43,7 +43,7 @@ struct ContainerPreparer: Sendable {
         } catch {
             return .ends(AttemptReport(allocation, context).lacks(error).actions)
         }
-        // The victims' devices pass on once they have ended.
+        // A preemptor gets its devices later, once its victims have ended.
         if claim.preemptions.isEmpty, let refusal = assignDevices(to: &allocation, context) {
             return refusal
         }
@@ -59,7 +59,7 @@ struct ContainerPreparer: Sendable {
         return .goesOn(actions + [next])
     }
 
-    /// The members have told of the task's checkpoints.
+    /// Chooses the checkpoint after the peers' reports, and starts fetching.
     mutating func resume(
         _ allocation: inout Allocation, _ hearing: CheckpointInquiries.Hearing,
         _ context: ExecutionContext, _ table: TaskTable
@@ -71,9 +71,9 @@ struct ContainerPreparer: Sendable {
         return .goesOn(fetch(for: &allocation, context))
     }
 
-    /// A tree can't be fetched: the claim is released, until the task has waited long enough.
+    /// Releases the claim when a tree can't be fetched, until `inputsWait` has passed.
     ///
-    /// Then it goes on with an older checkpoint, or fails for any other tree.
+    /// After that, a missing checkpoint falls back to an older one; any other tree fails the task.
     mutating func lacks(
         _ tree: BlobDigest, cause: String, _ allocation: inout Allocation,
         _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
@@ -81,7 +81,7 @@ struct ContainerPreparer: Sendable {
         let id = allocation.id
         let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
         let waited = inputs.timeWaited(before: id, table, at: context.now)
-        // Once it has a roster, rank 0 must not go on with another checkpoint than the other ranks.
+        // With a roster, rank 0 must not fall back: all ranks need the same checkpoint.
         guard waited >= inputsWait, allocation.hasRoster != true else {
             return .ends(allocation.giveUp(MissingInputs.text(cause), context, table, membership))
         }
@@ -99,16 +99,16 @@ struct ContainerPreparer: Sendable {
         return .goesOn([notice, aside] + fetch(for: &allocation, context))
     }
 
-    /// The image and all trees are here.
+    /// Creates the container once the image and all trees have arrived.
     mutating func create(_ allocation: inout Allocation, at now: Instant) -> [Action] {
         let id = allocation.id
-        // A rank's variables name the nodes of all others, and nothing is stopped before it has those.
+        // A rank's environment needs the roster, and nothing is preempted before that exists.
         if allocation.hasRoster == false,
             allocation.claim.preemptions.isEmpty || !mutation.isOn(.preemptsBeforeRoster)
         {
             return allocation.awaitRoster()
         }
-        // Only now, so that nothing is stopped for a task whose inputs can't be fetched.
+        // Preempt only now, so that nothing is stopped for a task whose inputs can't be fetched.
         guard allocation.claim.preemptions.isEmpty else {
             defer { allocation.claim.preemptions = [] }
             return room.begin(allocation.claim, grace: allocation.victimGrace, at: now)
@@ -121,14 +121,14 @@ struct ContainerPreparer: Sendable {
         ]
     }
 
-    /// The tasks that were preempted for the claim have ended.
+    /// Assigns devices and creates the container once the claim's victims have ended.
     mutating func takeRoom(_ allocation: inout Allocation, _ context: ExecutionContext) -> Result {
         room.endWait(of: allocation.id)
         return assignDevices(to: &allocation, context)
             ?? .goesOn(create(&allocation, at: context.now))
     }
 
-    /// A victim hangs, perhaps on a network volume: nothing waits for it again.
+    /// Gives up the claim when a victim hangs, and stops treating that victim as preemptible.
     mutating func roomOverdue(
         _ allocation: inout Allocation, _ context: ExecutionContext, _ table: TaskTable,
         _ membership: Membership
@@ -140,7 +140,7 @@ struct ContainerPreparer: Sendable {
         return .ends([notice] + allocation.giveUp(reason, context, table, membership))
     }
 
-    /// The claim should wait elsewhere; nothing happens if it is about to start.
+    /// Releases a waiting claim; does nothing if it is about to start.
     mutating func giveBack(
         _ allocation: inout Allocation, _ reason: String, _ context: ExecutionContext
     ) -> Result {
@@ -154,7 +154,7 @@ struct ContainerPreparer: Sendable {
         return .ends(report.neverRan(reason: reason, backoff: .zero).actions)
     }
 
-    /// The container exists, and its row says where it begins: the daemon may not outlive the start.
+    /// Records the starting checkpoint before the start, which the daemon may not outlive.
     func created(_ allocation: inout Allocation, _ context: ExecutionContext) -> Result {
         allocation.isCreated = true
         // A rank's row tells rank 0 that it is ready.
@@ -168,7 +168,7 @@ struct ContainerPreparer: Sendable {
 
     // MARK: Waits and devices
 
-    /// An image or a tree is here; returns the claims that lack nothing else, and new requests.
+    /// Handles an arrived image or tree; returns the claims now ready, and new requests.
     mutating func arrived(_ root: BlobRoot, _ stored: TreeRetention)
         -> (ready: [ContainerID], requests: [Action])
     {
@@ -178,19 +178,19 @@ struct ContainerPreparer: Sendable {
     /// An image or a tree can't be fetched; ends the waits for it, and returns their claims.
     mutating func failed(_ root: BlobRoot) -> [ContainerID] { waits.failed(root) }
 
-    /// Takes a new offer; ends the waits of these claims for images and trees, and returns those.
+    /// Updates the devices; cancels the fetch waits of `users`, and returns those that had one.
     mutating func devicesChanged(_ offer: DeviceOffer, users: [ContainerID]) -> [ContainerID] {
         devices.replace(with: offer)
         return users.filter { waits.remove($0) }
     }
 
-    /// A claim must end; returns whether it was still waiting, and so has no container.
+    /// Cancels a claim's wait; returns whether it was waiting, and so has no container.
     mutating func abort(_ allocation: Allocation) -> Bool {
         waits.remove(allocation.id) || room.victims(of: allocation.id) != nil
             || allocation.awaitsRoster
     }
 
-    /// A claim holds room, which it may have to give up.
+    /// Registers a preemptible allocation as a possible victim.
     mutating func admit(_ allocation: Allocation) {
         guard allocation.spec.isPreemptible || mutation.isOn(.preemptsAnyTask) else { return }
         room.admit(allocation.id)
@@ -202,7 +202,7 @@ struct ContainerPreparer: Sendable {
         if !keepsDevices { devices.release(id) }
     }
 
-    /// Asks for what a container lacks, or else creates it.
+    /// Requests a claim's missing image and trees, or else creates its container.
     mutating func fetch(for allocation: inout Allocation, _ context: ExecutionContext)
         -> [Action]
     {
@@ -211,7 +211,7 @@ struct ContainerPreparer: Sendable {
         return requests.isEmpty ? create(&allocation, at: context.now) : requests
     }
 
-    /// Returns the attempt's end if its devices are not free.
+    /// Assigns devices; returns the attempt's ending if they are not free.
     private mutating func assignDevices(
         to allocation: inout Allocation, _ context: ExecutionContext
     )
@@ -237,8 +237,8 @@ extension Allocation {
         _ reason: String, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         let backoff = RestartBackoff.delay(afterFailedCreation: id.token, of: table.record(id.task))
-        // A node that creates no containers stays the least loaded one, and would get the same
-        // task again after each backoff.
+        // A node that can't create containers stays the least loaded, and would get the same task
+        // again after each backoff.
         if isCreateRequested || spec.files != nil || spec.entries != nil,
             Eligibility.anyPeerMayRun(spec, membership)
         {

@@ -7,7 +7,7 @@ import Table
 struct ContainerReaper: Sendable {
     private var exited: [TaskID: [ContainerID]] = [:]
 
-    /// Takes a container whose last row was just given to the table.
+    /// Queues a container for removal after its last row was written to the table.
     mutating func add(_ id: ContainerID, _ table: TaskTable) -> [Action] {
         exited[id.task, default: []].append(id)
         return reap(id.task, table)

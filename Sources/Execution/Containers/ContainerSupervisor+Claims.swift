@@ -22,7 +22,7 @@ extension ContainerSupervisor {
     /// Whether any container may be stopped for another task.
     package var hasPreemptible: Bool { !preparer.room.stoppable.isEmpty }
 
-    /// Those containers, and those that are being preempted already.
+    /// The preemptible allocations, including those already being preempted.
     package var preemptible: [Allocation] {
         preparer.room.stoppable.sorted().compactMap(live)
             .filter { $0.endCause == nil || $0.endCause?.preemptor != nil }

@@ -1,17 +1,17 @@
 package import Model
 
 extension ContainerSupervisor {
-    /// What the supervisor can be told to do.
+    /// A command to the supervisor.
     package enum Command {
         /// Run a task that the lock has granted.
         indirect case run(Claim)
-        /// Choose the claim's checkpoint: the table has those that the members told of.
+        /// Choose the claim's checkpoint, now that peers' reports are in the table.
         indirect case resume(ContainerID, CheckpointInquiries.Hearing)
         /// End a container, if this node runs it.
         case end(ContainerID, because: EndCause)
         /// Give up a claim that no session of this node holds any more.
         case forfeit(ContainerID)
-        /// The lease has ended: forfeit the claims that hang on it, and freeze those that pause.
+        /// The lease has ended: forfeit lease-bound claims, and freeze containers that pause.
         case leaseEnded
         /// Thaw a frozen container, whose claim the session holds.
         case thaw(ContainerID)
@@ -25,13 +25,13 @@ extension ContainerSupervisor {
         case createIfRoom(ContainerID)
         /// Release a claim that still waits for files, victims or ranks; it uses no attempt.
         indirect case giveBack(ContainerID, reason: String)
-        /// Move a rank on.
+        /// Advance a rank to its next step.
         indirect case rank(ContainerID, RankDuty.Order)
         /// Remove an exited container once its exit is on disk.
         case removeOnceStored(ContainerID)
-        /// Go on with an exited program's outputs: this is its last checkpoint.
+        /// The final checkpoint is done; store the exited program's outputs next.
         indirect case checkpointTaken(ContainerID, Checkpoint?)
-        /// Report an exited program's end: the store has what it could keep of its outputs.
+        /// The outputs are stored, as far as possible; report the program's end.
         indirect case outputsStored(ContainerID, AttemptOutputs)
         /// Stop waiting for the copy of one of an attempt's trees.
         case outputCopied(ContainerID, BlobDigest)
@@ -45,7 +45,7 @@ extension ContainerSupervisor {
         case graceEnded(ContainerID)
         /// The runner should have created the container, or failed, by now.
         case creationOverdue(ContainerID)
-        /// The containers that were preempted for it should have ended by now.
+        /// The claim's victims should have ended by now.
         case roomOverdue(ContainerID)
         /// The task has used up its run time.
         case timedOut(ContainerID)

@@ -9,7 +9,7 @@ package import Table
 /// No program starts without a live lease, or before its attempt is on disk. `AttemptReport` says
 /// what each ending means for the task.
 package struct ContainerSupervisor: Sendable {
-    /// How long creating a container may take, with unpacking its image and waiting behind others.
+    /// The timeout for creating a container, including queueing and unpacking its image.
     static let creationTimeMax: Duration = .seconds(600)
     /// How long a task that must end waits for a container that is still being created.
     static let abortTimeMax: Duration = .seconds(10)
@@ -62,7 +62,7 @@ package struct ContainerSupervisor: Sendable {
         }
     }
 
-    /// Takes in what the runner reports about a container.
+    /// Handles a container event from the runner.
     mutating func handle(
         _ event: ContainerEvent, of id: ContainerID, _ context: ExecutionContext,
         _ table: TaskTable, _ membership: Membership
@@ -89,7 +89,7 @@ package struct ContainerSupervisor: Sendable {
             guard !allocation.keepsFilesIfLost else {
                 return salvage(allocation, reason: reason, context, table)
             }
-            // A container that an outage has interrupted says nothing about the runtime.
+            // A container interrupted by an outage does not indicate a runtime fault.
             let isFault = !(allocation.pauses && context.isGuardDue)
             return [markEnded(allocation), .container(id, .remove)]
                 + vanished(allocation, reason, pausesNode: isFault, context, table, membership)
@@ -130,7 +130,7 @@ package struct ContainerSupervisor: Sendable {
         preparer.failed(.image(image))
     }
 
-    /// Takes a new offer; ends the waits of containers whose devices it may void, and returns them.
+    /// Updates the devices; ends the waits of claims that use devices, and returns them.
     package mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
         preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
             + claims {
@@ -138,7 +138,7 @@ package struct ContainerSupervisor: Sendable {
             }
     }
 
-    /// Takes in what the GPUs' driver says.
+    /// Records new GPU readings.
     package mutating func gpusRead(_ readings: [GPUReading]) {
         preparer.devices.read(readings, mutation: mutation)
         for id in claims(where: { $0.phase == .running && $0.gpus.usage != nil }) {
@@ -157,17 +157,17 @@ package struct ContainerSupervisor: Sendable {
         }
     }
 
-    /// A container's resources are free: those that wait for preempted ones look again.
+    /// Rechecks the waiting preemptors after a container's resources were freed.
     package func roomFreed() -> [Action] {
         preparer.room.waiting.map { .supervisor(.createIfRoom($0)) }
     }
 
-    /// This node's changes to a task are on disk: its exited containers can go.
+    /// Removes a task's exited containers, now that its changes are on disk.
     package mutating func taskStored(_ task: TaskID, _ table: TaskTable) -> [Action] {
         reaper.reap(task, table)
     }
 
-    /// The disk refused a write of the task table.
+    /// Deletes exited containers' layers after a write of the task table failed.
     package func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
 
     /// A new session has kept this claim; if it was forfeited meanwhile, it must be released.
@@ -178,13 +178,13 @@ package struct ContainerSupervisor: Sendable {
 
     // MARK: Queries
 
-    /// Whether the node holds this claim, or has yet to report how it lost it.
+    /// Whether the node holds this claim, or has yet to report its loss.
     package func answersFor(_ id: ContainerID) -> Bool { holds(id) || endings.isStoring(id) }
 
-    /// Whether every program has ended, and what it has left is stored and copied.
+    /// Whether every program has ended, and its outputs are stored and copied.
     package var isAllSaved: Bool { !hasLiveContainers && endings.isIdle }
 
-    /// Whether a container may run on this machine that no session keeps.
+    /// Whether a container may still be running here without a lease.
     var hasUnleasedContainers: Bool {
         inherited.mayBeAlive
             || allocations.values.contains { $0.endCause == .forfeited && !pauses.isFrozen($0) }
@@ -196,7 +196,7 @@ package struct ContainerSupervisor: Sendable {
     /// How many containers are stuck in creation.
     package var stuckCount: Int { stuck.count }
 
-    /// What those containers reserve.
+    /// The resources that the stuck containers reserve.
     package var stuckResources: Resources { stuck.values.reduce(.zero) { $0 + $1.spec.resources } }
 
     // MARK: Starting
@@ -221,7 +221,7 @@ package struct ContainerSupervisor: Sendable {
         return .capacity(.reserved(allocation.spec.resources))
     }
 
-    /// Lends a live allocation to the preparer for one step.
+    /// Runs one preparer step on a live allocation.
     private mutating func prepare(
         _ id: ContainerID,
         _ step: (inout ContainerPreparer, inout Allocation) -> ContainerPreparer.Result
@@ -243,9 +243,9 @@ package struct ContainerSupervisor: Sendable {
         return step(&pauses, &allocation)
     }
 
-    /// Starts a created container once the disk has stored, or refused, its attempt.
+    /// Starts a created container once the write of its attempt row has succeeded or failed.
     ///
-    /// A restarted daemon takes a container without a row for an orphan, and the task would run
+    /// A restarted daemon treats a container without a row as an orphan, so the task would run
     /// twice.
     private mutating func startIfReady(
         _ task: TaskID, _ context: ExecutionContext, _ table: TaskTable
@@ -298,7 +298,7 @@ package struct ContainerSupervisor: Sendable {
 
     // MARK: Stopping
 
-    /// Decides that a container must end; the first cause stands, except against a lost lease.
+    /// Decides that a container must end; only a lost lease overrides an earlier cause.
     private mutating func end(
         _ id: ContainerID, because cause: EndCause, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
@@ -330,7 +330,7 @@ package struct ContainerSupervisor: Sendable {
             let reason = AttemptReason.endedBeforeCreation
             return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
-        // Otherwise `.created` will find the cause. Only a kill stops the unpacking of inputs.
+        // If not killed now, `.created` will do it. Only a kill stops the unpacking of inputs.
         let killsNow = allocation.isCreated || cause == .forfeited || allocation.spec.files != nil
         return killsNow ? allocation.id.kill(because: cause) : []
     }
@@ -341,13 +341,13 @@ package struct ContainerSupervisor: Sendable {
         guard allocations[id]?.phase == .ended else {
             return end(id, because: .forfeited, context, table)
         }
-        // The end is in the table, but the lock may never have heard of it. This node may be the
-        // only one that can close the task.
+        // The end is in the table, but may not have reached the lock. This node may be the only one
+        // that can close the task.
         allocations[id] = nil
         return [.reconsider(id.task)]
     }
 
-    /// The runner hangs, perhaps on a network volume that is down.
+    /// Handles a creation timeout, as when a network volume hangs.
     ///
     /// Nothing has run, and a container that appears late is killed. It keeps its resources until
     /// then, so a node that can't create any container fills up and stops claiming.
@@ -357,7 +357,7 @@ package struct ContainerSupervisor: Sendable {
         guard let allocation = allocations[id], allocation.phase == .creating,
             allocation.isCreateRequested, !allocation.awaitsRanks
         else { return [] }
-        // The disk has neither stored nor refused the attempt.
+        // The container exists, so the write of its attempt row is what hangs.
         if allocation.isCreated { return end(id, because: .handedBack, context, table) }
         allocations[id]?.phase = .ended
         stuck[id] = allocation
@@ -368,7 +368,7 @@ package struct ContainerSupervisor: Sendable {
             reason = AttemptReason.creationTimedOut(after: allocation.creationTimeMax)
             actions.append(.warning(about: id.task, reason))
         }
-        // The task's own image or volume may be the cause, so other tasks go on.
+        // The task's own image or volume may be the cause, so keep claiming other tasks.
         return actions + vanished(allocation, reason, pausesNode: false, context, table, membership)
     }
 
@@ -381,7 +381,7 @@ package struct ContainerSupervisor: Sendable {
         return .capacity(.released(allocation))
     }
 
-    /// The program has exited; with a failure, it never started.
+    /// Handles the program's exit; a `failure` means that it never started.
     private mutating func exited(
         _ allocation: Allocation, _ exit: ExitStatus, failure: String?, _ context: ExecutionContext,
         _ table: TaskTable
@@ -464,7 +464,7 @@ package struct ContainerSupervisor: Sendable {
         }
     }
 
-    /// Every inherited container is accounted for.
+    /// Marks adoption as finished.
     package mutating func endAdoption() { inherited.endAdoption() }
 
     /// Takes over a container of an earlier daemon, or disposes of it.

@@ -1,18 +1,18 @@
 import Content
 import Model
 
-/// The containers that can't be created until their image and all their input trees are on this node.
+/// Tracks the containers that wait for their image and input trees to reach this node.
 struct CreationWaits: Sendable {
     private struct Wait: Sendable {
         /// All trees that the container needs.
         let trees: [BlobDigest]
-        /// What was asked for and has not arrived.
+        /// The images and trees that were requested and have not arrived.
         var lacking: [BlobRoot] = []
         /// The trees that have not been asked for yet.
         var unasked: ArraySlice<BlobDigest>
     }
 
-    /// How many images and trees one container asks for at a time; an array may leave thousands.
+    /// The limit on one container's open requests; a parent array may have thousands of trees.
     static let requestsMax = 2 * FetchQueue.activeMax
 
     private var waiting: [BlobRoot: Set<ContainerID>] = [:]
@@ -31,7 +31,7 @@ struct CreationWaits: Sendable {
         return requests + ask(id, wait, stored)
     }
 
-    /// Starts the wait of a container that does not know yet what it needs; `remove` ends it.
+    /// Starts a wait for a container whose inputs are not known yet; `remove` ends it.
     mutating func hold(_ id: ContainerID) { waits[id] = Wait(trees: [], unasked: []) }
 
     /// Ends one container's wait; returns whether it was waiting.
@@ -45,7 +45,7 @@ struct CreationWaits: Sendable {
         return true
     }
 
-    /// An image or a tree is here; returns the containers that lack nothing else, and new requests.
+    /// Handles an arrived image or tree; returns the containers now ready, and new requests.
     mutating func arrived(
         _ root: BlobRoot, _ stored: TreeRetention
     ) -> (ready: [ContainerID], requests: [Action]) {
@@ -55,7 +55,7 @@ struct CreationWaits: Sendable {
             wait.lacking.removeAll { $0 == root }
             requests += ask(id, wait, stored)
             if waits[id] == nil {
-                // A tree that was here may have turned out to be damaged while the others came.
+                // Check again: a stored tree may have been found damaged in the meantime.
                 let again = Wait(trees: wait.trees, unasked: wait.trees[...])
                 requests += ask(id, again, stored)
             }
@@ -64,14 +64,14 @@ struct CreationWaits: Sendable {
         return (ready, requests)
     }
 
-    /// An image or a tree can't be fetched; ends the waits for it, and returns the containers in order.
+    /// Ends the waits for an unavailable image or tree, and returns their containers, sorted.
     mutating func failed(_ root: BlobRoot) -> [ContainerID] {
         let containers = (waiting[root] ?? []).sorted()
         for id in containers { remove(id) }
         return containers
     }
 
-    /// Skips the trees that are here: their arrival would be reported at once, by recursion.
+    /// Requests the next missing trees; skips stored ones, whose instant arrival would recurse.
     private mutating func ask(_ id: ContainerID, _ wait: Wait, _ stored: TreeRetention) -> [Action]
     {
         var (wait, requests): (Wait, [Action]) = (wait, [])
@@ -94,7 +94,7 @@ extension FileTree {
 }
 
 extension Allocation {
-    /// How long creating the container may take; its files add up to a day.
+    /// The timeout for creating the container, with at most one extra day for unpacking.
     var creationTimeMax: Duration {
         let trees = (spec.software?.folders.map(\.tree) ?? []) + (spec.checkpoint?.startTrees ?? [])
         let unpackTime = trees.map(\.unpackTime).reduce(

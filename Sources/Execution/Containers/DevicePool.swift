@@ -7,12 +7,12 @@ package import Model
 package struct DevicePool: Sendable {
     /// The node's devices; a resource without any is a plain count.
     private var offered: Set<Device>
-    /// The longest unused first, so that a task which a broken device turned away tries another.
+    /// Least recently used first, so that a task that failed on a broken device gets another.
     private var free: [Device]
     private var held: [ContainerID: [Device]] = [:]
-    /// What the GPUs' driver said last.
+    /// The latest GPU readings.
     private var readings: [GPUReading] = []
-    /// The devices that programs outside Magpie have filled.
+    /// The devices in use by programs outside Magpie.
     private var busy: Set<Device> = []
 
     /// Starts with the devices of all containers that may still have processes.
@@ -29,7 +29,7 @@ package struct DevicePool: Sendable {
         free = devices.filter { !taken.contains($0) }
     }
 
-    /// Offers other devices from now on; containers keep theirs, under the new names.
+    /// Replaces the offered devices; containers keep theirs, under the new names.
     mutating func replace(with offer: DeviceOffer) {
         offered = Set(offer.devices)
         for (id, devices) in offer.held where held[id] != nil { held[id] = devices }
@@ -37,13 +37,13 @@ package struct DevicePool: Sendable {
         free = offer.devices.filter { !taken.contains($0) }
     }
 
-    /// Takes in what the GPUs' driver says.
+    /// Records new GPU readings.
     mutating func read(_ readings: [GPUReading], mutation: NodeMutation?) {
         self.readings = readings
         if !mutation.isOn(.ignoresBusyGPUs) { busy = Set(readings.filter(\.isBusy).map(\.device)) }
     }
 
-    /// Assigns devices to a container, the `avoided` ones last; `false`, and nothing changes, when too few are free.
+    /// Assigns devices, `avoided` ones last; changes nothing and fails if too few are free.
     mutating func assign(
         _ counts: ResourceCounts, to id: ContainerID, avoiding avoided: Set<String> = []
     ) -> Bool {
@@ -65,7 +65,7 @@ package struct DevicePool: Sendable {
         return true
     }
 
-    /// Takes back the devices of a container that has no processes, and will get none.
+    /// Frees the devices of a container that has no processes, and will get none.
     mutating func release(_ id: ContainerID) {
         guard let devices = held.removeValue(forKey: id) else { return }
         // A container whose record was unreadable shares its devices with their real holders.
@@ -78,10 +78,10 @@ package struct DevicePool: Sendable {
         free.filter { $0.resource == resource && !busy.contains($0) }
     }
 
-    /// How many GPUs no container has, or can get.
+    /// How many unassigned GPUs are in use by outside programs.
     package var busyCount: Int { busy.isEmpty ? 0 : free.count(where: busy.contains) }
 
-    /// Every GPU on offer, with its holder and what the driver has said of it.
+    /// Every offered GPU, with its holder and latest reading.
     package var gpus: [GPUReading] {
         offered.filter { $0.resource == ResourceCounts.gpu }.sorted {
             ($0.name.count, $0) < ($1.name.count, $1)
@@ -114,7 +114,7 @@ package struct DeviceOffer: Sendable {
     /// The devices that containers already have, by their new names.
     var held: [ContainerID: [Device]]
 
-    /// The node's labels, of which one may name the GPUs' model; `nil` if they stay.
+    /// The node's labels, which may name the GPU model; `nil` if unchanged.
     package var labels: [String]?
 
     /// Describes an offer.

@@ -8,9 +8,9 @@ package struct ExecutionContext {
     let clock: WallClock
     /// Whether the node holds a lease that has not expired.
     let isLeaseHeld: Bool
-    /// Whether it has no lease, and most of the lock's voters are unreachable.
+    /// Whether the node has no lease, and most of the lock's voters are unreachable.
     let isQuorumLost: Bool
-    /// When the guard ends the lease-bound containers, as it was last told.
+    /// The guard's last deadline for ending lease-bound containers.
     let guardDeadline: Instant?
     /// How many pressure reports the machine has sent; see `Stealer.release`.
     let pressureReports: Int
@@ -39,6 +39,6 @@ package struct ExecutionContext {
 
     var wallTime: WallTime { clock.time(at: now) }
 
-    /// Whether the guard may have ended the containers that had not started.
+    /// Whether the guard may have killed containers that had not started.
     var isGuardDue: Bool { guardDeadline.map { $0 <= now + PauseNews.lead } ?? false }
 }

@@ -2,7 +2,7 @@ import Model
 
 /// Sums up the readings of one attempt's GPUs.
 struct GPUMeter: Sendable {
-    /// What the attempt's row says; `nil` without GPUs.
+    /// The usage for the attempt's row; `nil` without GPUs.
     private(set) var usage: GPUUsage?
     private var percentSum: UInt64 = 0
     private var count: UInt64 = 0
@@ -12,7 +12,7 @@ struct GPUMeter: Sendable {
         usage = names.isEmpty ? nil : GPUUsage(names: names)
     }
 
-    /// Takes in one reading of each of its GPUs.
+    /// Adds one reading for each of the attempt's GPUs.
     mutating func add(_ readings: [GPUReading]) {
         for percent in readings.compactMap(\.percent) {
             (percentSum, count) = (percentSum + min(percent, 100), count + 1)

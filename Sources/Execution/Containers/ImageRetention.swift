@@ -4,10 +4,10 @@ package import Table
 
 /// Decides which images the local store must not evict.
 package enum ImageRetention {
-    /// Those of the stored images that are still needed.
+    /// The stored images that are still needed.
     ///
-    /// Until a task has ended it needs the image that its name meant at submission, whichever node
-    /// runs it and whatever the name means by then.
+    /// An unfinished task needs the image that its name resolved to at submission, whichever node
+    /// runs it and even if the name has changed.
     package static func needed(
         of stored: [ImageDigest], _ images: ImageReplica, _ supervisor: ContainerSupervisor,
         _ table: TaskTable

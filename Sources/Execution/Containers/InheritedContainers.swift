@@ -2,17 +2,17 @@ import Model
 
 /// The containers of an earlier daemon that no claim accounts for yet.
 struct InheritedContainers: Sendable {
-    /// Those that the runner found, until `beginAdoption`.
+    /// The containers that the runner found, until `beginAdoption`.
     private var found: [AdoptedContainer]
     private var isAdopting = false
-    /// Those that belong to no known claim, and are being killed.
+    /// Containers without a known claim, which are being killed.
     private var orphans: Set<ContainerID> = []
 
     init(_ containers: [AdoptedContainer]) {
         found = containers
     }
 
-    /// Whether one of them may be alive.
+    /// Whether an unaccounted container may be alive.
     var mayBeAlive: Bool { isAdopting || !orphans.isEmpty }
 
     /// Returns the containers, once.
@@ -22,7 +22,7 @@ struct InheritedContainers: Sendable {
         return found
     }
 
-    /// Every container is adopted or discarded.
+    /// Marks adoption as finished.
     mutating func endAdoption() { isAdopting = false }
 
     /// Disposes of a container whose attempt is not in the table, or whose task has ended.
@@ -31,7 +31,7 @@ struct InheritedContainers: Sendable {
         switch container.state {
         case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause:
             orphans.insert(id)
-            // Peers may tell the table of the attempt before the next daemon looks.
+            // Record the cause: the attempt's row may arrive from peers before the next restart.
             return id.kill(because: .forfeited)
         case .exited, .failed, .vanished, .declined:
             return [.container(id, .remove)]

@@ -4,10 +4,10 @@ import Table
 
 /// Measures how long tasks have lacked their inputs, by this node's own clock.
 ///
-/// The attempts' backoffs alone may say too much: a holder with a stale table chooses a shorter one,
-/// and the lock never hears of that of a holder that has crashed.
+/// Summing the attempts' backoffs may overestimate: a holder with a stale table picks a shorter
+/// one, and a crashed holder's never reaches the lock.
 struct InputWaits: Sendable {
-    /// When this node first saw each task lack something; at most one entry for each record.
+    /// When this node first saw each task lack an input; at most one entry per record.
     private var since: [TaskID: Instant] = [:]
 
     /// A task's record has changed, or is gone.
@@ -18,9 +18,9 @@ struct InputWaits: Sendable {
         if MissingInputs.obstacle(to: record) != nil, since[task] == nil { since[task] = now }
     }
 
-    /// The least time for which the attempts before this one have lacked the inputs.
+    /// A lower bound on how long earlier attempts have lacked their inputs.
     ///
-    /// The backoffs bound it too, as this node may have missed a run in between.
+    /// It is capped by their backoffs, as this node may have missed a run in between.
     func timeWaited(before id: ContainerID, _ table: TaskTable, at now: Instant) -> Duration {
         min(
             now - (since[id.task] ?? now),

@@ -4,11 +4,11 @@ package import Table
 
 /// Keeps the node's lock session open, and the guard's deadline in step with the lease.
 ///
-/// Both wait until every container that no session keeps has ended. A new session releases the
-/// claims that it does not name, so they must not be running. The guard ends all lease-bound
-/// containers or none: another node may get an earlier session's claims as soon as that lease is
-/// over, and a kill may hang until then, so the guard must not learn of a later lease before the
-/// kill is done. A frozen container holds up neither: it is thawed only by name, or to die.
+/// Both wait until every container without a lease has ended. A new session releases the claims
+/// that it does not name, so those must not be running. The guard has one deadline for all
+/// containers, and a kill may hang until the old lease ends and another node gets the claim. So the
+/// deadline must not be extended before the kill is done. A frozen container delays neither: it is
+/// thawed only explicitly, or to be killed.
 package struct LeaseKeeper: Sendable {
     private let node: NodeID
     /// Whether the node wants a session, and opens one as soon as it may.
@@ -18,7 +18,7 @@ package struct LeaseKeeper: Sendable {
     /// A deadline that the guard has not been given yet.
     private var pendingDeadline: Instant?
     /// Whether this node's attempts may still run on another machine, from a copy of its data
-    /// directory; true until a session of this process replaces the one that holds them.
+    /// directory; true until this process opens its own session.
     private var mayRunElsewhere: Bool
 
     init(node: NodeID, mayRunElsewhere: Bool) {
@@ -31,11 +31,11 @@ package struct LeaseKeeper: Sendable {
     /// The node has no usable session; `openSessionIfSafe` asks for one.
     package mutating func requireSession() { needsSession = true }
 
-    /// Asks for the required session, unless a container without a lease may still be alive.
+    /// Requests the required session, unless a container without a lease may still be alive.
     ///
-    /// The session keeps every claim that the node still stands for. It also keeps those whose end
-    /// this node has reported, even before a restart: the lock may not have heard of the end, and
-    /// would let others run the task again, or call it lost.
+    /// The session keeps every claim that is not forfeited. It also keeps those whose end this node
+    /// has reported, even before a restart: the lock may have missed the end, and would let others
+    /// run the task again, or mark it lost.
     package mutating func openSessionIfSafe(
         _ supervisor: ContainerSupervisor, _ table: TaskTable
     ) -> [Action] {
@@ -52,7 +52,7 @@ package struct LeaseKeeper: Sendable {
         return [.lock(.openSession(keeping: kept.map { ($0.task, $0.token) }))]
     }
 
-    /// A session is open, so no copy of this node runs its attempts any more.
+    /// Notes an open session, which proves that no duplicate of this node runs its attempts.
     ///
     /// - Returns: Whether one could until now; `lostAttempt` may then find more.
     package mutating func sessionOpened() -> Bool {
@@ -60,7 +60,7 @@ package struct LeaseKeeper: Sendable {
         return mayRunElsewhere
     }
 
-    /// The lease lasts until `deadline`; the guard is told as soon as that is safe.
+    /// Extends the lease to `deadline`; the guard is updated as soon as that is safe.
     package mutating func leaseExtended(until deadline: Instant, _ supervisor: ContainerSupervisor)
         -> [Action]
     {
@@ -68,9 +68,9 @@ package struct LeaseKeeper: Sendable {
         return armGuardIfSafe(supervisor)
     }
 
-    /// The lease ends earlier than the guard was told, which must confirm the new deadline.
+    /// Shortens the lease, and has the guard confirm the new deadline.
     ///
-    /// If the guard can't be told yet, the leader asks again.
+    /// If the guard can't be updated yet, the leader asks again.
     package mutating func leaseShortened(
         _ limit: LeaseLimit, until deadline: Instant, _ supervisor: ContainerSupervisor
     ) -> [Action] {
@@ -89,7 +89,7 @@ package struct LeaseKeeper: Sendable {
     /// The lease expired before it was renewed.
     package mutating func leaseExpired() { pendingDeadline = nil }
 
-    /// Thaws a frozen container, if the session holds its claim and the guard knows that lease.
+    /// Thaws a container if the session holds its claim and the guard's deadline is current.
     package func resume(
         _ id: ContainerID, _ lock: LockNode, mutation: NodeMutation?, at now: Instant
     ) -> [Action] {
@@ -99,14 +99,14 @@ package struct LeaseKeeper: Sendable {
 
     // MARK: Queries
 
-    /// Whether session and guard allow new claims.
+    /// Whether the session and the guard allow new claims.
     ///
     /// Under an earlier process's session the lock would grant its claims again, and the disk may
-    /// have forgotten them: two runs would share a token. And no container can be created under a
-    /// lease that the guard does not know.
+    /// have lost them: two runs would share a token. And no container can be created before the
+    /// guard has the lease's deadline.
     package var allowsClaims: Bool { !needsSession && pendingDeadline == nil }
 
-    /// The row that ends an attempt of this node for which it has no allocation, if there is one.
+    /// The row that marks this node's attempt as lost, for a task without an allocation.
     ///
     /// The machine restarted, the container never existed, or the disk had lost the attempt when
     /// the daemon restarted.
@@ -121,9 +121,9 @@ package struct LeaseKeeper: Sendable {
         return row
     }
 
-    /// Returns a claim that a new session has kept, but for which the node has no allocation.
+    /// Closes or releases a claim that a new session kept, but that has no allocation.
     ///
-    /// What its attempt has reported stands.
+    /// Any result that its attempt has reported is preserved.
     package static func giveBack(_ id: ContainerID, _ record: TaskRecord?) -> LockEvent {
         let record = record?.latestAttempt?.token == id.token ? record : nil
         if let outcome = record?.reportedOutcome { return .close(id.task, id.token, outcome) }

@@ -1,9 +1,9 @@
 package import Model
 package import Table
 
-/// The outputs of its parents that a task takes as inputs.
+/// The parent tasks' outputs that a task takes as inputs.
 package struct ParentOutputs {
-    /// Why a task can't get all of them.
+    /// Why a task can't get all of its parents' outputs.
     package enum Failure: Error {
         /// This node does not know a parent's result at the moment.
         case unknown(String)
@@ -13,7 +13,7 @@ package struct ParentOutputs {
 
     /// What the runner unpacks, in the order of the dependencies.
     package private(set) var imports: [ImportedFiles] = []
-    /// How long unpacking it may take.
+    /// How long unpacking the imports may take.
     private(set) var unpackTime = Duration.zero
     /// Says which ranks of a parent are left out, if any are.
     private(set) var notice = ""
@@ -28,7 +28,7 @@ package struct ParentOutputs {
                 throw .unknown("the results of task \(dependency.parent) are not on its node")
             }
             var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
-            // Jobs expect one folder, and have no option for this.
+            // Apply deletions between jobs too: they expect one folder, and have no option for it.
             if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {
                 imported.deletions = ImportedDeletions(patterns: parent.spec.files?.downloads ?? [])
                 imported.deletions?.isSubmitter = spec.submittingTask == parent.id
@@ -42,7 +42,7 @@ package struct ParentOutputs {
                 imported.parts = ChunkFiles.parts(of: chunks)
                 imported.omittedMemberCount = parent.spec.omittedMemberCount
             } else {
-                // The outputs of a complete task have the folder as the program left it.
+                // A complete task's outputs already include its final checkpoint folder.
                 if outcome.kind != .complete {
                     imported.checkpoint = take(checkpointOf: parent, for: path)
                 }
@@ -54,14 +54,14 @@ package struct ParentOutputs {
         }
     }
 
-    /// The trees that a task takes from parents that are no arrays, whose outputs lie on many nodes.
+    /// The trees that a task imports from non-array parents; an array's are on many nodes.
     package static func ofSingleTasks(for spec: TaskSpec, _ table: TaskTable) -> [FileTree] {
         spec.dependencies.filter { $0.upload != nil }.compactMap {
             table.record($0.parent)?.outcome?.reason.outputs.files
         }
     }
 
-    /// Whether this node knows what an ended parent has left: for an array, every chunk's result.
+    /// Whether this node knows an ended parent's outputs: for an array, every chunk's result.
     ///
     /// An array's close may arrive before its summary and its pages.
     package static func areKnown(of parent: TaskRecord, _ table: TaskTable) -> Bool {
@@ -69,7 +69,7 @@ package struct ParentOutputs {
         return ChunkResults(of: parent.id, table).count >= array.chunkCount
     }
 
-    /// The files of a task that is no array: its own, and those of its other ranks.
+    /// The output trees of a non-array task, for all of its ranks.
     private mutating func parts(
         of parent: TaskRecord, _ outcome: TaskOutcome, _ table: TaskTable,
         for imported: inout ImportedFiles
@@ -95,7 +95,7 @@ package struct ParentOutputs {
         return parts
     }
 
-    /// The files of an array that the parent is a retry of, with those of all its complete members.
+    /// The files of an earlier array that the parent retries; throws if any are missing.
     private mutating func files(
         of earlier: RetriedArray, _ table: TaskTable, for imported: inout ImportedFiles
     ) throws(Failure) -> [ChunkFiles] {
@@ -138,7 +138,7 @@ package struct ParentOutputs {
         return (chunks, completeCount)
     }
 
-    /// Counts a parent's newest checkpoint, and returns it if the path has any of it.
+    /// A parent's newest checkpoint, if it overlaps the path; adds to `unpackTime`.
     private mutating func take(checkpointOf parent: TaskRecord, for path: String)
         -> ImportedCheckpoint?
     {
@@ -152,7 +152,7 @@ package struct ParentOutputs {
         return ImportedCheckpoint(folders: folders, tree: tree.digest)
     }
 
-    /// Counts the tree that a task or one of its chunks has left, and returns it.
+    /// The output tree of a task or chunk; adds to `unpackTime`.
     private mutating func take(_ outputs: AttemptOutputs, _ task: TaskID) throws(Failure)
         -> BlobDigest?
     {
@@ -167,7 +167,7 @@ package struct ParentOutputs {
 }
 
 extension String {
-    /// Whether this relative path is another one, or lies below it.
+    /// Whether this relative path equals `other`, or lies below it.
     fileprivate func isAtOrBelow(_ other: String) -> Bool {
         other == CheckpointSpec.wholeWork
             || split(separator: "/").starts(with: other.split(separator: "/"))

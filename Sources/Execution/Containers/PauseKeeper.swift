@@ -2,7 +2,7 @@ import Messaging
 import Model
 import Table
 
-/// Has containers frozen when the lease ends, and thawed when the lock allows it.
+/// Freezes containers when the lease ends, and thaws them when the lock allows it.
 struct PauseKeeper: Sendable {
     /// Since when each paused container is frozen.
     private(set) var frozen: [ContainerID: Instant] = [:]
@@ -10,14 +10,14 @@ struct PauseKeeper: Sendable {
 
     init(mutation: NodeMutation?) { self.mutation = mutation }
 
-    /// The guard may not have acted yet: a session can end before its lease.
+    /// Forfeits or pauses containers, since a session can end before the guard's deadline.
     func leaseEnded(for allocations: [Allocation]) -> [Action] {
         allocations.filter(\.isLeaseBound).map { .supervisor(.forfeit($0.id)) }
             + allocations.filter { $0.pauses && ($0.phase == .starting || $0.phase == .running) }
             .map { .container($0.id, .pause) }
     }
 
-    /// Takes in what the runner tells about a container.
+    /// Handles the runner's report of a freeze or thaw.
     mutating func learn(
         _ news: PauseNews, _ allocation: inout Allocation, _ context: ExecutionContext
     ) -> [Action] {
@@ -34,7 +34,7 @@ struct PauseKeeper: Sendable {
         }
     }
 
-    /// A forced generation may have revived a claim, of which the table has heard better since.
+    /// Thaws a container, unless the table shows that a forced quorum revived a stale claim.
     func thaw(_ allocation: inout Allocation, _ table: TaskTable) -> [Action] {
         let (id, isUnchecked) = (allocation.id, mutation.isOn(.resumesUnclaimed))
         guard allocation.pause.isFrozen, allocation.endCause != .forfeited || isUnchecked else {
@@ -60,7 +60,7 @@ struct PauseKeeper: Sendable {
     /// A container has ended.
     mutating func forget(_ id: ContainerID) { frozen[id] = nil }
 
-    /// Whether a container runs nothing until the runner is told otherwise.
+    /// Whether a container is frozen, with no thaw in progress.
     func isFrozen(_ allocation: Allocation) -> Bool {
         allocation.pause.isFrozen
             || allocation.pause.since != nil && mutation.isOn(.trustsThawingContainers)

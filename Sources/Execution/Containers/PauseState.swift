@@ -1,18 +1,18 @@
 package import Model
 
-/// Whether a container is frozen, as far as the runner has told.
+/// Whether a container is frozen, as last reported by the runner.
 package struct PauseState: Sendable {
-    /// A failure within this time after a pause is put down to it: clocks have run on meanwhile, so
-    /// the program's own time limits fire, and its connections may be gone.
+    /// A failure this soon after a pause is blamed on the pause: clocks kept running, so the
+    /// program's own timeouts fire, and its connections may be gone.
     static let aftermath: Duration = .seconds(60)
 
-    /// Since when it is frozen; `nil` while it runs.
+    /// Since when the container is frozen; `nil` while it runs.
     package private(set) var since: Instant?
     /// Whether the runner has yet to answer a `resume`.
     private(set) var isResuming = false
-    /// When it was last thawed.
+    /// When the container was last thawed.
     private var resumed: WallTime?
-    /// When a user's signal to end last reached it; a frozen program gets it with the thaw.
+    /// When a user's terminating signal last arrived; a frozen program gets it at the thaw.
     private var interrupted: WallTime?
     private var isInterruptPending = false
     /// SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM.
@@ -20,10 +20,10 @@ package struct PauseState: Sendable {
 
     init(resumed: WallTime? = nil) { self.resumed = resumed }
 
-    /// Whether it runs nothing until the runner is told otherwise.
+    /// Whether the container is frozen, with no thaw in progress.
     var isFrozen: Bool { since != nil && !isResuming }
 
-    /// The runner is told to thaw it.
+    /// Notes that a thaw was requested.
     mutating func resume() { isResuming = true }
 
     mutating func learn(_ news: PauseNews, at now: WallTime) {
@@ -36,36 +36,36 @@ package struct PauseState: Sendable {
         }
     }
 
-    /// A user sends the program a signal.
+    /// Records a user's signal, if it is a terminating one.
     mutating func note(signal: Int32, at now: WallTime) {
         guard Self.interrupts.contains(signal) else { return }
         (interrupted, isInterruptPending) = (now, since != nil)
     }
 
-    /// Whether an end at this time is the user's doing, rather than that of a pause.
+    /// Whether an end at this time was caused by a user's signal rather than a pause.
     package func wasInterrupted(before time: WallTime?) -> Bool {
         guard let interrupted else { return false }
         return time.map { $0 - interrupted < Self.aftermath } ?? true
     }
 
-    /// Whether it is frozen, or was thawed less than `span` before this time.
+    /// Whether the container is frozen, or was thawed less than `span` before `time`.
     func wasPaused(within span: Duration, of time: WallTime) -> Bool {
         since != nil || resumed.map { time - $0 < span } ?? false
     }
 }
 
 extension Allocation {
-    /// Whether it is frozen when the node's lease ends.
+    /// Whether the container gets frozen when the node's lease ends.
     package var pauses: Bool { spec.onPartition == .pause }
 
-    /// Whether the pause may be what has ended it.
+    /// Whether a pause may have caused the program's end.
     func wasDisturbed(by now: WallTime) -> Bool {
         let end = min(ended ?? now, now)
         return pause.wasPaused(within: PauseState.aftermath, of: end)
             && !pause.wasInterrupted(before: end)
     }
 
-    /// Whether it was asked to save and end, and a pause has taken some of its time for that.
+    /// Whether a pause has used up part of the stopping program's grace period.
     func isOwedGrace(at now: WallTime) -> Bool {
         ([.drained, .ranksEnded, .timedOut].contains(endCause) || endCause?.preemptor != nil)
             && pause.wasPaused(within: spec.grace, of: now)

@@ -4,24 +4,24 @@ package import Model
 package struct Preemption: Hashable, Sendable {
     /// Why the waiting task comes first; the raw values are a metric's labels.
     package enum Ground: String, CaseIterable, Sendable {
-        /// It has a higher priority.
+        /// The preemptor has a higher priority.
         case priority
-        /// It has the same priority, and its submitter has a smaller share of the cluster.
+        /// The priorities are equal, and the preemptor's submitter has a smaller share.
         case share
-        /// The victim was started in room that was kept for it.
+        /// The victim was started in room kept for the preemptor.
         case keptRoom = "kept_room"
     }
 
     /// The container that is stopped.
     package let victim: ContainerID
-    /// Its place in an array, if it runs a chunk.
+    /// The victim's place in an array, if it runs a chunk.
     package let chunk: ChunkSpec?
-    /// The task or array that gets its room.
+    /// The task or array that gets the victim's room.
     package let task: TaskID
-    /// Why it may.
+    /// Why the preemption is allowed.
     package let ground: Ground
 
-    /// Describes a stop.
+    /// Describes a preemption.
     package init(victim: ContainerID, chunk: ChunkSpec?, task: TaskID, ground: Ground) {
         (self.victim, self.chunk, self.task, self.ground) = (victim, chunk, task, ground)
     }

@@ -1,7 +1,7 @@
 package import Model
 package import Table
 
-/// The containers that may be preempted, and those that can't be created until their victims have ended.
+/// Tracks preemptible containers, and the claims that wait for their victims to end.
 struct RoomWaits: Sendable {
     /// How long a task waits for its victims beyond their grace periods.
     static let margin: Duration = .seconds(60)
@@ -10,7 +10,7 @@ struct RoomWaits: Sendable {
     private(set) var stoppable: Set<ContainerID> = []
     private var waits: [ContainerID: [ContainerID]] = [:]
 
-    /// A preemptible task holds room.
+    /// Registers a preemptible container.
     mutating func admit(_ id: ContainerID) { stoppable.insert(id) }
 
     /// Stops those of a claim's victims that are still alive, and starts its wait.
@@ -25,7 +25,7 @@ struct RoomWaits: Sendable {
     /// A container's victims have ended.
     mutating func endWait(of id: ContainerID) { waits[id] = nil }
 
-    /// A container neither waits nor is preempted from now on.
+    /// Removes a container both as a waiter and as a possible victim.
     mutating func forget(_ id: ContainerID) {
         stoppable.remove(id)
         waits[id] = nil
@@ -34,7 +34,7 @@ struct RoomWaits: Sendable {
     /// The containers that wait, in order.
     var waiting: [ContainerID] { waits.keys.sorted() }
 
-    /// What a container waits for; `nil` if it does not wait.
+    /// The victims that a container waits for; `nil` if it does not wait.
     func victims(of id: ContainerID) -> [ContainerID]? { waits[id] }
 }
 
@@ -48,7 +48,7 @@ extension TaskRecord {
         return known.last { $0.0 < token }?.1 ?? known.first.map { max($0.1, 1) - 1 } ?? 0
     }
 
-    /// The number that users see of an attempt; preempted ones get one too, though they use up none.
+    /// An attempt's number as shown to users, which also counts preempted attempts.
     package func number(of row: AttemptRow) -> Int {
         Int(row.count.used) + Int(row.reason.preempted?.count ?? preemptionCount(before: row.token))
     }

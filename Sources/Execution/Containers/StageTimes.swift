@@ -15,9 +15,9 @@ package enum AttemptStage: String, Hashable, Sendable, CaseIterable {
 
 /// Measures the stages of this node's attempts, so that each is counted by one node, once.
 enum StageTimes {
-    /// The wait that this claim ends; nothing for a task that was claimed before.
+    /// Reports the queue wait, for a task's first claim only.
     ///
-    /// A task does not wait for a node before its start time, or before its parents have ended.
+    /// The wait begins no earlier than the task's start time, or its parents' ends.
     static func queued(_ allocation: Allocation, _ table: TaskTable) -> [Action] {
         let task = allocation.id.task
         guard table.record(task)?.latestAttempt == nil, allocation.spec.kind.isQueued,
@@ -32,12 +32,12 @@ enum StageTimes {
         return report(.queue, of: allocation.id, allocation.claimed - ready)
     }
 
-    /// The program has started.
+    /// Reports the time from the grant to the program's start.
     static func started(_ allocation: Allocation, _ context: ExecutionContext) -> [Action] {
         report(.start, of: allocation.id, context.wallTime - allocation.claimed)
     }
 
-    /// The program has ended; nothing if it never started, or an earlier daemon saw its end.
+    /// Reports the run time, unless the program never started or an earlier daemon saw it end.
     static func ended(
         _ allocation: Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
@@ -48,7 +48,7 @@ enum StageTimes {
         return report(.run, of: allocation.id, AttemptReport(allocation, context).endTime - started)
     }
 
-    /// Wall clocks differ and can be set back, so a duration may come out negative.
+    /// Reports a duration, clamped at zero since wall clocks differ and can be set back.
     static func report(_ stage: AttemptStage, of id: ContainerID, _ time: Duration) -> [Action] {
         [.stageEnded(stage, id, max(time, .zero))]
     }

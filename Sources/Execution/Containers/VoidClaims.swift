@@ -8,17 +8,17 @@ package struct VoidClaims: Sendable {
     /// No task waits for a node's claims up to this token, because an operator forgot the node.
     private var forgottenUpTo: [NodeID: FencingToken] = [:]
 
-    /// Starts with none.
+    /// Starts with no void claims.
     package init() {}
 
-    /// The lock expired a session of `holder`; returns whether that is news.
+    /// Records that the lock expired a session of `holder`; `false` if already known.
     package mutating func expire(_ holder: NodeID, upTo token: FencingToken) -> Bool {
         guard !isExpired(token, of: holder) else { return false }
         expiredUpTo[holder] = token
         return true
     }
 
-    /// An operator declared `holder` gone for good; returns whether that is news.
+    /// Records that an operator declared `holder` gone; `false` if already known.
     package mutating func forget(_ holder: NodeID, upTo token: FencingToken) -> Bool {
         guard !isForgotten(token, of: holder) else { return false }
         forgottenUpTo[holder] = token
@@ -43,7 +43,7 @@ package struct VoidClaims: Sendable {
         return isExpired(attempt.token, of: attempt.node)
     }
 
-    /// Whether a task waits for the node of its newest attempt, however long that is away.
+    /// Whether a task waits indefinitely for the node of its newest attempt.
     package func waitsForHolder(_ record: TaskRecord) -> Bool {
         guard record.spec.onPartition == .wait, let attempt = record.latestAttempt else {
             return false

@@ -1,26 +1,24 @@
 import Model
 
-/// Decides when the end of which log goes to whom: each task's last output is kept by other nodes
-/// too, so that it can be read when its own is gone.
+/// Paces the replication of log tails to other nodes, so that they survive their own node.
 ///
-/// One excerpt of a log is under way at a time; the next one begins where all who keep a copy have
-/// said that they are. A program that writes faster than may be sent is not followed: its newest
-/// output goes out, and what lay before stays on its own node. All logs of a node share one
-/// allowance of bandwidth.
+/// Each log has one excerpt in flight; the next starts at the position that all replicas have
+/// acknowledged. If a program writes faster than the limit, only its newest output is sent. All
+/// logs of a node share one bandwidth limit.
 struct LogCopier: Sendable {
-    /// What is to be done for one log.
+    /// The next step for one log.
     enum Step: Equatable {
-        /// Read the log from there on, waiting for output.
+        /// Read the log from this position, waiting for output.
         case read(LogStart)
-        /// Send the excerpt that was read to these.
+        /// Send the excerpt just read to these nodes.
         case send([NodeID])
-        /// Look at it again at this time.
+        /// Check the log again at this time.
         case wait(until: Instant)
         /// Nothing is to be done, now or later.
         case idle
     }
 
-    /// What is known about one log.
+    /// The replication state of one log.
     private struct Copying: Sendable {
         enum Phase: Hashable {
             case paused(until: Instant)
@@ -29,38 +27,36 @@ struct LogCopier: Sendable {
         }
 
         var phase: Phase
-        /// How far those are who keep a copy.
+        /// The position that each replica has acknowledged.
         var kept: [NodeID: LogCursor] = [:]
-        /// How often nobody was there, or did not answer, since the last answer.
+        /// Consecutive tries that had no target or no acknowledgement.
         var failures = 0
-        /// How long the log rests after what is under way.
+        /// The pause after the excerpt in flight.
         var pauseLength = LogCopier.interval
     }
 
     private var logs: [ContainerID: Copying] = [:]
-    /// Logs that nobody took, in the order in which they were given up.
+    /// Logs that no peer acknowledged, in the order they were given up.
     private var givenUp: [ContainerID] = []
     private var allowance: Allowance
 
     /// How many logs are copied at a time; further ones are not.
     static let logsMax = 4_096
-    /// How many bytes of output one node sends in a second, to all others together.
+    /// The bytes of output that a node sends per second, to all peers together.
     static let bytesPerSecond = 1 << 20
     /// How many bytes of output may be sent at once after a quiet time.
     static let burstBytes = 4 << 20
-    /// How long a log rests after it was copied; the loud ones of many longer, so that each has its
-    /// turn.
+    /// The minimum pause between a log's excerpts; large ones pause longer, for fairness.
     static let interval: Duration = .seconds(1)
-    /// How long a log rests at most.
+    /// The maximum pause between a log's excerpts.
     static let pauseMax: Duration = .seconds(10)
-    /// How long whoever keeps a copy may take to say so.
+    /// The timeout for a replica's acknowledgement.
     static let answerTime: Duration = .seconds(3)
-    /// How often nobody may answer in a row before a log is given up, until it is added again or
-    /// others come into reach.
+    /// The consecutive failures after which a log is given up, until re-added or peers change.
     static let failuresMax = 8
     /// How many logs that were given up are remembered; further ones are not.
     static let givenUpMax = 4_096
-    /// How many of them are begun anew at once.
+    /// How many given-up logs are resumed at once.
     static let resumedMax = 256
 
     init(at now: Instant) {
@@ -72,7 +68,7 @@ struct LogCopier: Sendable {
 
     /// Begins to copy a log.
     ///
-    /// - Returns: Whether it is a new one; a further one past the bound is not copied.
+    /// - Returns: `false` if it is already being copied, or `logsMax` is reached.
     mutating func add(_ id: ContainerID, at now: Instant) -> Bool {
         guard logs[id] == nil, logs.count < LogCopier.logsMax else { return false }
         logs[id] = Copying(phase: .paused(until: now))
@@ -80,21 +76,21 @@ struct LogCopier: Sendable {
         return true
     }
 
-    /// Begins anew with logs that were given up, those of ended programs included.
+    /// Resumes logs that were given up, including those of ended programs.
     ///
-    /// - Returns: Those that are copied again; more of them may be left for the next time.
+    /// - Returns: The resumed logs; more may be left for the next call.
     mutating func resume(at now: Instant) -> [ContainerID] {
         let first = Array(givenUp.prefix(LogCopier.resumedMax))
         return first.filter { add($0, at: now) }
     }
 
-    /// The log is not to be copied any more.
+    /// Stops copying a log.
     mutating func remove(_ id: ContainerID) {
         logs[id] = nil
         givenUp.removeAll { $0 == id }
     }
 
-    /// A time has come that `wait` named.
+    /// Handles the timer that a `wait` step set.
     mutating func due(_ id: ContainerID, targets: [NodeID], at now: Instant) -> Step {
         guard let copying = logs[id] else { return .idle }
         switch copying.phase {
@@ -131,7 +127,7 @@ struct LogCopier: Sendable {
         return .wait(until: until)
     }
 
-    /// The log was read, or is not there.
+    /// Handles a finished read; `chunk` is `nil` if the log does not exist.
     mutating func read(
         _ id: ContainerID, _ chunk: LogChunk?, targets: [NodeID], at now: Instant
     ) -> Step {
@@ -143,7 +139,7 @@ struct LogCopier: Sendable {
         guard !chunk.entries.isEmpty || chunk.isEnd, !targets.isEmpty else {
             return pause(id, until: now + LogCopier.interval)
         }
-        // While it was read, others may have used up what there was.
+        // Other logs may have used up the bandwidth during the read.
         if let ready = allowance.ready(at: now) { return pause(id, until: ready) }
         let size = chunk.entries.reduce(64) { $0 + $1.bytes.count }
         allowance.take(size * targets.count)
@@ -156,13 +152,13 @@ struct LogCopier: Sendable {
         return .send(targets)
     }
 
-    /// When the answers to what was sent are due.
+    /// When the acknowledgements of the excerpt in flight are due.
     func answersDue(_ id: ContainerID) -> Instant? {
         guard case .sent(_, _, _, let until) = logs[id]?.phase else { return nil }
         return until
     }
 
-    /// A node says how far its copy goes.
+    /// Handles a replica's acknowledgement.
     mutating func kept(
         _ id: ContainerID, by node: NodeID, upTo cursor: LogCursor, at now: Instant
     ) -> Step {
@@ -183,7 +179,7 @@ struct LogCopier: Sendable {
     }
 }
 
-/// A bucket of tokens, one for each byte; it may be overdrawn by what is sent at once.
+/// A token bucket with one token per byte; a single send may overdraw it.
 private struct Allowance: Sendable {
     private var left = Double(LogCopier.burstBytes)
     private var at: Instant

@@ -1,11 +1,12 @@
 package import Messaging
 package import Model
 
-/// What the core asks to be done with the copy that this node keeps of the end of another's log.
+/// A command for this node's copy of the tail of a peer's log.
 package enum LogCopyCommand: Hashable, Sendable {
-    /// Append an excerpt to the copy; where it overlaps with what is there, it takes its place.
+    /// Append an excerpt to the copy, overwriting any overlap.
     ///
-    /// Copies are bounded, each and together: the oldest output goes first, then the oldest copies.
+    /// Copies are limited singly and in total: the oldest output goes first, then the oldest
+    /// copies.
     case keep(LogChunk)
     /// Read the copy, then answer `logRead` at once; with `nil` when there is none.
     case read(LogReadID, LogStart)

@@ -15,7 +15,7 @@ struct LogRead: Sendable {
     /// The chunk that the attempt belongs to, whose row may be gone.
     var chunk: ChunkID?
 
-    /// Whose log it is, for messages; users do not know the IDs of chunks.
+    /// The log's owner as named in messages; users do not know the IDs of chunks.
     var subject: String {
         chunk.map { "chunk \($0.number) of array \($0.array)" } ?? "\(container.task)"
     }
@@ -51,8 +51,8 @@ struct LogRead: Sendable {
 
     /// The reply when neither the original nor a stored log could be read.
     ///
-    /// `best` is the longest copy that was found. A holder that is only slow still has the whole log. While it is reachable, no output is
-    /// skipped for a copy with a gap, and the end of a copy is not taken for the end of the log.
+    /// `best` is the longest copy found. A slow holder still has the whole log, so while it is
+    /// reachable, a copy with a gap or without an end marker is not taken as complete.
     func reply(copy best: LogChunk?, _ table: TaskTable, _ membership: Membership) -> NodeReply {
         if isOriginalGone, best == nil { return reply(original: nil, table) }
         let isWhole = best.map { !$0.hasGap(after: start) && ($0.isEnd || !$0.entries.isEmpty) }
@@ -70,7 +70,7 @@ struct LogRead: Sendable {
         // A copy that was cut off has no end marker: it ends where nothing follows.
         if chunk.entries.isEmpty, !chunk.isEnd {
             chunk.isEnd = true
-            // A lost attempt has no more output to offer; one that ended may have written more.
+            // Mark it as cut only if the attempt ended, and so may have written more; not if lost.
             let phase = row(table)?.phase
             chunk.isCut = phase == .complete || phase == .failed
         }

@@ -7,18 +7,18 @@ package import Table
 /// Reads task logs for clients, wherever they are, and replicates the tails of this node's logs.
 ///
 /// A log is read on the node that ran the attempt. If that node does not answer or no longer has
-/// it, the stored log is fetched and read here. Only if there is none, the nodes that may keep a copy
-/// of its tail are asked. `LogCopier` paces the replication.
+/// it, the stored log is fetched and read here. Failing that, peers are asked for a copy of its
+/// tail. `LogCopier` paces the replication.
 package struct LogService: Sendable {
     /// The deadlines of reads and copies.
     package enum Timer {
         /// The nodes that were asked have not answered in time.
         case readUnanswered(LogReadID)
-        /// The copier wants to look at this log again.
+        /// The copier's next step for this log is due.
         case copyDue(ContainerID)
     }
 
-    /// How far a client's read has come.
+    /// The state of a client's read.
     private enum Query: Sendable {
         /// The holder was asked.
         case original(LogRead)
@@ -34,7 +34,7 @@ package struct LogService: Sendable {
     private static let answerWait: Duration = .seconds(3)
     /// How long a client waits for a stored log to arrive; the fetch goes on after that.
     private static let fetchWait: Duration = .seconds(20)
-    /// How many nodes are asked for a copy: more than keep one, since members may have changed.
+    /// How many nodes are asked for a copy; above the replica count, as members may change.
     private static let copiesAskedMax = 4
     /// How long one read for the copier waits for output.
     private static let copyWait: Duration = .seconds(30)
@@ -64,7 +64,7 @@ package struct LogService: Sendable {
 
     // MARK: Events
 
-    /// Reads the log of one attempt for a client; of the newest, when none is named.
+    /// Reads one attempt's log for a client; by default the newest attempt's.
     package mutating func read(
         _ subject: LogSubject, attempt: FencingToken?, from start: LogStart, waitAtMost: Duration,
         for request: RequestID, _ table: TaskTable, _ membership: Membership,
@@ -100,7 +100,7 @@ package struct LogService: Sendable {
         ]
     }
 
-    /// Takes in a peer's message about logs; other messages are ignored.
+    /// Handles a peer's message about logs; other messages are ignored.
     package mutating func received(
         _ message: PeerMessage, from peer: NodeID, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
@@ -117,8 +117,8 @@ package struct LogService: Sendable {
         case .logAnswer(let id, let chunk):
             return answered(id, chunk, by: peer, table, membership, &counter, at: now)
         case .logCopy(let container, let chunk):
-            // A node may only send its own logs. It repeats itself, so a copy that arrives before
-            // the attempt's row is not lost.
+            // A node may only send its own logs. It retries, so a copy that arrives before the
+            // attempt's row is not lost.
             guard table.attempt(container)?.node == peer else {
                 return [.drop("copy of an unknown log")]
             }
@@ -179,7 +179,7 @@ package struct LogService: Sendable {
         }
     }
 
-    /// Reads a stored log that has arrived for those who waited.
+    /// Serves the reads that waited for a stored log.
     mutating func treeArrived(_ tree: BlobDigest) -> [Action] {
         (awaitingTree.removeValue(forKey: tree) ?? []).compactMap { id in
             guard case .stored(let read) = queries.clientQuery(id) else { return nil }
@@ -203,7 +203,7 @@ package struct LogService: Sendable {
         return [.timer(.logs(.copyDue(container)), due: now)]
     }
 
-    /// Resumes the logs that no peer took, and those of running programs that found no slot.
+    /// Resumes given-up logs, and adds running programs' logs that were over the limit.
     package mutating func peersChanged(running: [ContainerID], at now: Instant) -> [Action] {
         let resumed: [Action] = copier.resume(at: now).enumerated().map { place, container in
             .timer(.logs(.copyDue(container)), due: now + LogService.resumeInterval * place)

@@ -8,7 +8,7 @@ package enum LogSubject {
     /// A chunk, which has a row only from its claim until shortly after its end.
     case chunk(ChunkID)
 
-    /// Its record, made up if it has no row, and whether no further attempt will follow.
+    /// The subject's record, synthesized if it has no row, and whether it has ended for good.
     func record(in table: TaskTable) throws(Refusal) -> (TaskRecord, hasEnded: Bool) {
         switch self {
         case .task(let task):
@@ -19,7 +19,7 @@ package enum LogSubject {
             guard let record = table.chunk(chunk) else {
                 throw Refusal(.notFound, "task \(chunk.array) has no chunk \(chunk.number)")
             }
-            // An empty log would pass for the chunk's whole output.
+            // Refuse until the result arrives: an empty log would look like the whole output.
             let hasRun = (record.outcome ?? array.outcome).map { $0.kind == .complete } ?? false
             if hasRun || record.outcome?.kind == .failed,
                 table.chunkRow(chunk) == nil, !table.isPaged(chunk)

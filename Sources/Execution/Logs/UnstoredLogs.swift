@@ -1,15 +1,15 @@
 import Model
 import Table
 
-/// Keeps the logs of collected chunks that no tree holds, until their array is collected too.
+/// Keeps collected chunks' logs that were not stored as trees, until their array is collected.
 ///
-/// The runner and the store of copies bound what they keep. A log that is forgotten here, at the
-/// bound or in a restart, is deleted when it expires there.
+/// The runner and the store of copies have their own limits. A log that is forgotten here, at
+/// `countMax` or in a restart, is deleted when it expires there.
 struct UnstoredLogs: Sendable {
     /// How many logs of one array are remembered.
     static let countMax = 16_384
 
-    /// The chunks with a row whose newest attempt may have written output that no tree holds.
+    /// The chunks whose newest attempt may have output that is not stored as a tree.
     private var rows: [TaskID: (array: TaskID, token: FencingToken)] = [:]
     private var kept: [TaskID: [ContainerID]] = [:]
 
@@ -36,7 +36,7 @@ struct UnstoredLogs: Sendable {
 }
 
 extension TaskRecord {
-    /// What an attempt has left, by its row or else by the close under its token.
+    /// An attempt's outputs, from its row or else from the close with its token.
     func outputs(of token: FencingToken) -> AttemptOutputs {
         let reported = attempts.last { $0.token == token }?.outputs ?? AttemptOutputs()
         guard reported.isEmpty, let close, close.token == token else { return reported }

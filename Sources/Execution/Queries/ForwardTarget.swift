@@ -5,9 +5,9 @@ package import Table
 
 /// Where the connections that are forwarded to a task go.
 package struct ForwardTarget: Sendable {
-    /// The attempt that runs.
+    /// The running attempt.
     package let container: ContainerID
-    /// The node that runs it; `nil` for this one.
+    /// The node that runs the task; `nil` for this node.
     package let peer: (id: NodeID, name: String, address: PeerAddress)?
 
     /// Finds a task's attempt for a forwarded connection; `unavailable` means that it may work later.

@@ -19,7 +19,7 @@ struct HistoryRelay: Sendable {
     /// How many queries are in flight.
     var count: Int { queries.count }
 
-    /// Asks a peer, unless it is known to have no answer.
+    /// Queries a peer; throws if it is unreachable or too old to keep a history.
     mutating func ask(
         _ holder: NodeID, _ query: UseQuery, for request: RequestID, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
@@ -43,7 +43,7 @@ struct HistoryRelay: Sendable {
         ]
     }
 
-    /// Passes on a peer's answer, if it was the one that was asked.
+    /// Relays an answer to the client, if it comes from the queried peer.
     mutating func answered(_ id: MeasureID, _ series: TimeSeries<Resources>, by peer: NodeID)
         -> [Action]
     {

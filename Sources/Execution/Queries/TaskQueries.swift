@@ -15,7 +15,7 @@ package struct TaskQueries: Sendable {
         case history(MeasureID)
     }
 
-    /// A client's request for stats, or for a signal to be delivered; they share their IDs.
+    /// A client's stats or signal request; both kinds share one ID space.
     private struct Probe: Sendable {
         enum Kind { case stats, signal }
 
@@ -41,7 +41,7 @@ package struct TaskQueries: Sendable {
     private let node: NodeID
     private var probes = QueryTable<UsageSample, Probe>(countMax: probesMax)
     private var execs = QueryTable<ExecSessionReply, Exec>(countMax: execsMax)
-    /// Asks whole nodes what their tasks use.
+    /// Polls peers for their tasks' total resource use.
     package var use: UsePoller
     /// What this node's tasks have used over time.
     package var history = UseHistory()
@@ -94,13 +94,13 @@ package struct TaskQueries: Sendable {
         guard (1...64).contains(signal) else {
             throw Refusal(.invalid, "there is no signal \(signal); use a number from 1 to 64")
         }
-        // A program may write output, and get a response, before its node knows that it runs.
+        // Accept `.claimed` too: a user may see output before the table shows it running.
         let (container, holder) = try locate(task, in: [.claimed, .running], table)
         if holder == node {
             let reply = signalReply(task, isDelivered: supervisor.isLive(container))
             return [.supervisor(.signal(container, signal)), .reply(request, reply)]
         }
-        // A signal would be lost on the way, unlike a cancel, which stays in the table.
+        // Refuse if unreachable: a signal would be lost, unlike a cancel, which is in the table.
         guard membership.isReachable(holder) else {
             throw Refusal(.conflict, unanswered(task, on: holder, membership))
         }
@@ -148,7 +148,7 @@ package struct TaskQueries: Sendable {
 
     // MARK: Peers
 
-    /// Takes in a peer's query or answer; other messages are ignored.
+    /// Handles a peer's query or answer; other messages are ignored.
     package mutating func received(
         _ message: PeerMessage, from peer: NodeID, with features: FeatureLevel = .initial,
         _ supervisor: ContainerSupervisor,
@@ -237,8 +237,8 @@ package struct TaskQueries: Sendable {
         case .probe(let id):
             guard case .client(let probe) = probes.remove(id) else { return [] }
             let text = unanswered(probe.task, on: probe.holder, membership)
-            // For a signal, the same code as for an unreachable node: a client that wants the task
-            // to end then cancels it.
+            // For a signal, use the unreachable-node code, so that a client which wants the task to
+            // end cancels it.
             let refusal =
                 probe.kind == .stats
                 ? Refusal(.unavailable, "\(text); try again later")

@@ -1,14 +1,14 @@
 import Messaging
 package import Model
 
-/// Which part of a node's history of use is wanted.
+/// Selects a part of a node's resource usage history.
 package struct UseQuery: Hashable, Sendable {
     /// The longest time that a node keeps, in seconds: 60 days.
     package static let rangeSecondsMax: UInt32 = 60 * 86_400
 
     /// One of the node's containers; `nil` for the sum of all.
     var container: ContainerID?
-    /// How far back, from the node's present.
+    /// How far back the query reaches, by the node's clock.
     var rangeSeconds: UInt32
 
     /// Makes a query.
@@ -20,8 +20,8 @@ package struct UseQuery: Hashable, Sendable {
 
 /// The CPU and memory that this node's containers have used over time, each and in sum.
 ///
-/// It is fed by the measurements that the scheduler needs anyway, and lives in memory. An interval
-/// keeps the mean of its CPU, which tells the work done, and the peak of its memory, which kills.
+/// It reuses the scheduler's measurements, and lives in memory. Each interval keeps the mean CPU,
+/// which shows the work done, and the peak memory, which causes OOM kills.
 package struct UseHistory: Sendable {
     /// The measurements of one interval.
     private struct Readings: Equatable, Sendable {
@@ -69,13 +69,13 @@ package struct UseHistory: Sendable {
 
     /// The tiers reach back 16 minutes, 2, 8 and 40 hours, and 10 and 60 days.
     static let intervalsSeconds = [2, 15, 60, 300, 1_800, 10_800]
-    /// How many containers are kept beside those that run.
+    /// How many ended containers' histories are kept.
     static let endedMax = 128
 
     private var node: Track?
     private var containers: [ContainerID: Track] = [:]
 
-    /// Takes in what all running containers use; none, on an idle node.
+    /// Records the use of all running containers; `uses` is empty on an idle node.
     package mutating func record(_ uses: [MeasuredUse], at now: WallTime) {
         if node == nil { node = Track(at: now) }
         node?.add(uses.reduce(.zero) { $0 + $1.resources }, at: now)
@@ -85,12 +85,12 @@ package struct UseHistory: Sendable {
         }
         let excess = containers.count - uses.count - UseHistory.endedMax
         guard excess > 0 else { return }
-        // Not simply the oldest go: a burst of short tasks must not push out a long one.
+        // Evict by staleness, not age: a burst of short tasks must not push out a long one.
         let ranked = containers.map { ($0.value.staleness(at: now), $0.key) }.sorted { $0 > $1 }
         for (_, container) in ranked.prefix(excess) { containers[container] = nil }
     }
 
-    /// The samples that a query asks for; none of a container that is not known here.
+    /// The samples that a query asks for; empty for an unknown container.
     func answer(_ query: UseQuery, at now: WallTime) -> TimeSeries<Resources> {
         let track = if let container = query.container { containers[container] } else { node }
         let start = WallTime(milliseconds: now.milliseconds - Int64(query.rangeSeconds) * 1_000)

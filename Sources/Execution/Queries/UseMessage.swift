@@ -1,15 +1,15 @@
 import Messaging
 import Model
 
-/// How nodes with `FeatureLevel.schedules` ask what each other's tasks use; any of it may be lost.
+/// Messages about resource use between nodes with `FeatureLevel.schedules`; may be lost.
 enum UseMessage: Equatable {
-    /// Asks. `sent` is the sender's monotonic clock, which the answer repeats.
+    /// Asks for the current use; the answer echoes `sent`, the sender's monotonic time.
     case query(sent: Instant)
     /// The CPU and memory that the sender's tasks use; `nil` when it has no recent measurement.
     case answer(Resources?, sent: Instant)
     /// Asks for a part of the receiver's `UseHistory`; only for peers with `FeatureLevel.release3`.
     case historyQuery(MeasureID, UseQuery)
-    /// What a history query gave.
+    /// The answer to a history query.
     case history(MeasureID, TimeSeries<Resources>)
     /// The second answer to a query, from a node with GPUs to one with `FeatureLevel.release5`.
     case gpus([GPUReading], sent: Instant)

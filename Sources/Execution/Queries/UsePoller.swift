@@ -1,18 +1,18 @@
 package import Messaging
 package import Model
 
-/// Knows what the tasks of each node use, and asks peers only while a client does.
+/// Caches each node's resource use, and polls peers only while clients ask.
 ///
-/// It has no timer: a client's request starts a round of queries, and is answered at once with what
-/// earlier rounds have brought. A node without a recent reading is left out, never shown as idle.
+/// It has no timer: a client's request starts a round of queries, and is answered at once from
+/// earlier rounds. A node without a recent reading is left out, never shown as idle.
 package struct UsePoller: Sendable {
     private struct Peer {
-        /// When it was last asked.
+        /// When the peer was last asked.
         var asked: Instant
-        /// When the newest query that it answered was sent.
+        /// When the peer's newest answered query was sent.
         var answered: Instant?
         var use: Resources?
-        /// Its GPUs, and when it was asked for them.
+        /// The peer's GPUs, and when they were asked for.
         var gpus: (readings: [GPUReading], time: Instant)?
     }
 
@@ -22,7 +22,7 @@ package struct UsePoller: Sendable {
     static let roundInterval: Duration = .milliseconds(800)
     /// The least time between two queries to one peer, which measures every 2 s.
     static let peerInterval: Duration = .milliseconds(1_800)
-    /// How long this node's own measurement counts.
+    /// How long this node's own measurement is valid.
     static let measurementAgeMax: Duration = .seconds(6)
 
     private let node: NodeID
@@ -34,7 +34,7 @@ package struct UsePoller: Sendable {
         self.node = node
     }
 
-    /// How long a peer's reading counts: long enough to ask all peers with a round every 2 s.
+    /// How long a peer's reading is valid: enough to ask all peers, with a round every 2 s.
     static func readingAgeMax(peerCount: Int) -> Duration {
         .seconds(8 + 2 * (1 + peerCount / roundSizeMax))
     }
@@ -60,7 +60,7 @@ package struct UsePoller: Sendable {
         return asked.map { .send(use: .query(sent: now), to: $0) } + [.reply(request, reply)]
     }
 
-    /// Takes in a peer's answer to the query that was sent then.
+    /// Records a peer's answer to the query sent at `sent`.
     mutating func answered(_ use: Resources?, sent: Instant, by peer: NodeID) {
         // A reading is as old as its query, so a late answer never passes for a recent one.
         guard let known = peers[peer], sent <= known.asked,
@@ -69,7 +69,7 @@ package struct UsePoller: Sendable {
         peers[peer] = Peer(asked: known.asked, answered: sent, use: use, gpus: known.gpus)
     }
 
-    /// Takes in the GPUs with which a peer has answered that query.
+    /// Records a peer's GPU readings for the query sent at `sent`.
     mutating func answered(gpus: [GPUReading], sent: Instant, by peer: NodeID) {
         guard let known = peers[peer], sent <= known.asked, sent > known.gpus?.time ?? .zero else {
             return

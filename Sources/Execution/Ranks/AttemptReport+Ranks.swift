@@ -2,7 +2,7 @@ import Model
 import Table
 
 extension AttemptReport {
-    /// How a rank ends because of the others; `nil` if its own end counts.
+    /// The ending that the other ranks impose on this one; `nil` if its own end counts.
     func endingByRanks(_ exit: ExitStatus?) -> Ending? {
         switch (allocation.endCause, allocation.claim.rank?.verdict) {
         case (.forfeited, _), (.canceled, _), (.handedBack, _), (.drained, _), (.withdrawn, _): nil
@@ -21,7 +21,7 @@ extension AttemptReport {
         }
     }
 
-    /// Tells rank 0 that the others may have failed for want of this rank.
+    /// A stopped rank's reason; notes a pause, which may have made the other ranks fail.
     private var stopReason: String {
         guard allocation.wasDisturbed(by: endTime) else { return AttemptReason.rankStopped }
         return "\(AttemptReason.rankStopped); \(AttemptFact.rankPaused.rawValue)"

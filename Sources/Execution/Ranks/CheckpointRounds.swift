@@ -4,11 +4,11 @@ import Messaging
 import Model
 import Table
 
-/// Takes the checkpoints of tasks on several nodes, on rank 0's node.
+/// Coordinates the checkpoints of multi-node tasks, on rank 0's node.
 ///
-/// In a round every rank reads its folder, and then confirms that it has not changed since. So there was
-/// one moment at which all folders held what was read. Then the parts are fetched and merged. A rank that
-/// has ended gives the part that its row names (`Docs/Internals/Decisions/0087`).
+/// In a round every rank reads its folder, and then confirms that it has not changed since, so the
+/// parts form a consistent snapshot. Then they are fetched and merged. An ended rank contributes
+/// the part in its row (`Docs/Internals/Decisions/0087`).
 struct CheckpointRounds: Sendable {
     /// What the rounds read about the rest of the node.
     struct Context {
@@ -26,10 +26,10 @@ struct CheckpointRounds: Sendable {
 
     private struct Round: Sendable {
         let request: CheckpointRequest
-        /// The ranks that give a part, from 0.
+        /// The ranks that contribute a part, from rank 0.
         let entries: [Roster.Entry]
         let hasLauncher: Bool
-        /// Until when a round in which a folder has changed is begun again.
+        /// The deadline for retrying a round in which a folder changed.
         let end: Instant
         var step = Step.reading
         var number: UInt64
@@ -46,7 +46,7 @@ struct CheckpointRounds: Sendable {
     private let mutation: NodeMutation?
     private var counter: QueryCounter
     private var rounds: [ContainerID: Round] = [:]
-    /// The parts that were last fetched; they stay, so that the next round fetches only what has changed.
+    /// The last fetched parts, kept so that the next round fetches only changes.
     private var fetched: [ContainerID: [BlobDigest]] = [:]
 
     init(counter: QueryCounter, mutation: NodeMutation?) {
@@ -65,7 +65,7 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
-        // No earlier release runs a rank, so a record that names one is out of date.
+        // Releases before 3 run no ranks, so metadata that shows one is stale.
         let older = roster.entries.dropFirst().filter {
             context.ranks.membership.member($0.node)?.metadata.features == .release3
         }
@@ -108,7 +108,7 @@ struct CheckpointRounds: Sendable {
         }
     }
 
-    /// A tree is on this node.
+    /// Handles a rank's part that has arrived on this node.
     mutating func arrived(_ tree: BlobDigest) -> [Action] {
         awaiting(tree).flatMap { id -> [Action] in
             guard case .fetching(let trees)? = rounds[id]?.step else { return [] }
@@ -117,7 +117,7 @@ struct CheckpointRounds: Sendable {
         }
     }
 
-    /// No node can supply a tree.
+    /// Fails the rounds that need a tree that no node can supply.
     mutating func unavailable(_ tree: BlobDigest, cause: String) -> [Action] {
         let failure = CheckpointFailure(.failed, detail: "a rank's part was not fetched: \(cause)")
         return awaiting(tree).flatMap { finish($0, .notStored(failure)) }
@@ -130,7 +130,7 @@ struct CheckpointRounds: Sendable {
         rounds[id]?.number == number ? finish(id, result) : []
     }
 
-    /// Lets go of the rounds and parts of attempts that are over.
+    /// Releases the rounds and parts of ended attempts.
     mutating func keepHouse(isHeld: (ContainerID) -> Bool) -> [Action] {
         rounds = rounds.filter { isHeld($0.key) }
         return fetched.keys.filter { !isHeld($0) }.sorted().flatMap { id in
@@ -176,7 +176,7 @@ struct CheckpointRounds: Sendable {
                 let failure = CheckpointFailure(.failed, detail: "rank \(rank) has left no folder")
                 return finish(id, .notStored(failure))
             }
-            // It has ended since it was read, so the others must confirm their folders after that.
+            // The rank ended after it was read, so repeat the round for a consistent snapshot.
             guard round.step == .reading || part == round.parts[rank] else {
                 return repeatRound(id, context)
             }

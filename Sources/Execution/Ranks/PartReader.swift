@@ -2,15 +2,15 @@ import Content
 import Model
 import Table
 
-/// Has the folders of this node's ranks read and confirmed when their rank 0 asks, its own included.
+/// Reads and confirms the checkpoint folders of this node's ranks when their rank 0 asks.
 struct PartReader: Sendable {
     private struct Rank: Sendable {
-        /// The query that the store is working on, who has asked, and the request made of it.
+        /// The query in progress, the node that sent it, and the resulting store request.
         var open: (query: PartQuery, asker: NodeID, request: CheckpointRequest)?
         var answer: PartAnswer?
         /// The last part that was read.
         var part: FileTree?
-        /// Whether that was after the program's end.
+        /// Whether `part` was read after the program's end.
         var isPartFinal = false
     }
 
@@ -24,12 +24,12 @@ struct PartReader: Sendable {
         self.node = node
     }
 
-    /// Takes a query about a container whose claim has this spec; one that finds the store busy is repeated.
+    /// Handles rank 0's query; while the store is busy it is ignored, and rank 0 retries.
     ///
     /// - Parameters:
-    ///   - query: What is asked.
+    ///   - query: The part to read or confirm.
     ///   - asker: The node of rank 0.
-    ///   - spec: `nil` when the program does not run here.
+    ///   - spec: The claim's spec; `nil` if the program does not run here.
     ///   - occasion: `.periodic`, unless rank 0 asks itself about a program that has ended.
     /// - Returns: The answer, or the request that leads to it.
     mutating func asked(
@@ -44,7 +44,7 @@ struct PartReader: Sendable {
         if let answer = ranks[id]?.answer, answer.query == query {
             return [send(answer, to: asker)]
         }
-        // The reading of an ended program takes the place of one that waits for a quiet moment.
+        // A read of an ended program replaces one that still waits for a quiet moment.
         if let open = ranks[id]?.open, occasion == .periodic || open.request.occasion == occasion,
             open.query == query || occasion == .periodic
         {
@@ -61,7 +61,7 @@ struct PartReader: Sendable {
         return [.store(.storeCheckpoint(id, request))]
     }
 
-    /// The store has answered.
+    /// Answers the open query with the store's result.
     mutating func stored(
         _ id: ContainerID, _ request: CheckpointRequest, _ result: CheckpointResult
     ) -> [Action] {
@@ -84,7 +84,7 @@ struct PartReader: Sendable {
         return (former == rank.part ? [] : Self.discard(former)) + [send(answer, to: asker)]
     }
 
-    /// Lets go of the parts of attempts that are over.
+    /// Releases the parts of ended attempts.
     mutating func keepHouse(isHeld: (ContainerID) -> Bool) -> [Action] {
         ranks.keys.filter { !isHeld($0) }.sorted().flatMap {
             Self.discard(ranks.removeValue(forKey: $0)?.part)

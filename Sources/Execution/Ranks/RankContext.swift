@@ -3,7 +3,7 @@ import Messaging
 package import Model
 package import Table
 
-/// What the rules for ranks read at one instant, and the questions that several of them ask.
+/// A snapshot of the state that the rank logic reads, with its shared queries.
 package struct RankContext {
     /// The task table.
     package let table: TaskTable
@@ -16,18 +16,18 @@ package struct RankContext {
         (self.table, self.membership, self.voids) = (table, membership, voids)
     }
 
-    /// Whether a claim is known to have ended, or to be void; a node that knows too little says no.
+    /// Whether a claim is known to have ended or to be void; `false` if unknown.
     package func isOver(_ token: FencingToken, of record: TaskRecord) -> Bool {
         if record.outcome != nil { return true }
         guard let row = record.latestAttempt, row.token >= token else { return false }
         if row.token > token || row.phase.isTerminal { return true }
-        // Its node reports the exit even without a lease.
+        // The rank's node reports the exit even without a lease.
         if row.isStoringOutputs, membership.isReachable(row.node) { return false }
         // A paused rank is over once the leader has marked it as lost.
         return record.spec.onPartition != .pause && voids.isExpired(token, of: row.node)
     }
 
-    /// Keeps the commands that this node's ranks run for others, while an outage silences those.
+    /// Keeps local ranks' exec sessions alive while an outage cuts off their callers.
     package func holdSessions(_ supervisor: ContainerSupervisor) -> [Action] {
         supervisor.liveRanks.filter { rank in
             guard rank.pauses, rank.phase == .running else { return false }

@@ -1,45 +1,45 @@
 package import Model
 package import Table
 
-/// What the claim of a rank waits for beside its own container; `RankLeader` or `RankFollower` moves it on.
+/// A rank's coordination state, which `RankLeader` or `RankFollower` advances.
 package struct RankDuty: Sendable {
     /// How far a rank's claim has come.
     package enum Step: Equatable {
-        /// It waits for its checkpoint, its image or its inputs.
+        /// The rank waits for its checkpoint, image or inputs.
         case preparing
-        /// Its container is created once it has a roster.
+        /// The rank's container is created once there is a roster.
         case prepared
-        /// Its container may start.
+        /// The rank's container may start.
         case cleared
         /// Rank 0's container has ended in this way, which is reported once the others have ended.
         case exited(ContainerEvent)
     }
 
-    /// What the supervisor can be told about a rank.
+    /// A command to the supervisor about a rank.
     package enum Order {
         /// Create the container with this roster.
         case create(Roster)
-        /// Start it.
+        /// Start the container.
         case start
         /// End rank 0 before it has started, or report its exit.
         case conclude(RankVerdict)
     }
 
-    /// Rank 0's claim.
+    /// The token of rank 0's claim.
     package let attempt: FencingToken
     /// Whether the task runs again if this rank is lost.
     let survivesLoss: Bool
-    /// How far this one has come.
+    /// This rank's current step.
     package var step = Step.preparing
     /// What rank 0 reports, once that is decided.
     var verdict: RankVerdict?
-    /// Whether it fetches its inputs before it takes a roster.
+    /// Whether the rank fetches its inputs before it waits for a roster.
     ///
-    /// Rank 0 does so only after a start that failed: it may have to fall back to an older checkpoint,
-    /// and should hold no other node for inputs that are lost.
+    /// Rank 0 does so only after a failed start: it may have to fall back to an older checkpoint,
+    /// and should not hold other nodes for lost inputs.
     var fetchesFirst = true
 
-    /// The duty of a claim for one attempt of a task, which a restarted daemon may not know yet.
+    /// Creates the state for one attempt; `task` may be unknown to a restarted daemon.
     init(serving attempt: FencingToken, of task: TaskRecord?, count: AttemptCount? = nil) {
         self.attempt = attempt
         let count = count ?? task?.row(attempt)?.count
@@ -52,9 +52,9 @@ package struct RankDuty: Sendable {
     }
 }
 
-/// What the other ranks make of an attempt.
+/// An attempt's result, as determined by the other ranks.
 package enum RankVerdict: Equatable, Sendable {
-    /// All have reported their ends, and rank 0's own end counts.
+    /// All ranks have reported their ends, and rank 0's own end counts.
     case own
     /// Another rank failed first; `isWhole` says that all have reported their ends.
     case failed(ExitStatus, reason: String, isWhole: Bool)
@@ -79,7 +79,7 @@ extension Allocation {
     /// Whether the other ranks are claimed before this one fetches anything.
     var gathersBeforeFetch: Bool { hasRoster == false && claim.rank?.fetchesFirst == false }
 
-    /// Nothing more can be done without the roster.
+    /// Marks the rank as prepared and waiting for the roster.
     mutating func awaitRoster() -> [Action] {
         claim.rank?.step = .prepared
         return [.wakeRanks]
@@ -88,29 +88,29 @@ extension Allocation {
     /// Whether the container exists, and must not start before those of the other ranks do.
     var awaitsRanks: Bool { isCreated && claim.rank.map { $0.step != .cleared } == true }
 
-    /// Whether rank 0 may have started on the word of this rank, which has not started yet.
+    /// Whether this rank is ready but not started, so rank 0 may already have started.
     package var isReadyRank: Bool { spec.owningTask != nil && isCreated && phase == .creating }
 
-    /// Whether it is a rank that has, or else still lacks, the nodes of all others; `nil` if it is none.
+    /// Whether the rank has its roster; `nil` if the allocation is not a rank.
     var hasRoster: Bool? { spec.ranks.map { $0.roster != nil } }
 
-    /// Whether its exit is not the attempt's end: rank 0 waits for the others.
+    /// Whether this is rank 0, whose attempt lasts until the other ranks have ended.
     var outlastsExit: Bool { spec.leadsRanks }
 
-    /// The node that needs its part of a checkpoint anyway, so that the bytes move once.
+    /// Rank 0's node, the preferred replica of this rank's checkpoint part, as it needs it anyway.
     var partCollector: NodeID? {
         spec.owningTask != nil && spec.checkpoint != nil
             ? spec.ranks?.roster?.entries.first?.node : nil
     }
 
-    /// The claim of rank 0 that its row names: the one that it serves, or its own once all ranks have ended.
+    /// Rank 0's token for this rank's row; rank 0 itself has it only once all ranks have ended.
     var servedClaim: FencingToken? {
         claim.rank.flatMap {
             spec.owningTask != nil || $0.verdict?.isWhole == true ? $0.attempt : nil
         }
     }
 
-    /// Carries out an order; the supervisor has lent this allocation and its preparer.
+    /// Carries out an order for this rank.
     mutating func obey(
         _ order: RankDuty.Order, _ preparer: inout ContainerPreparer, _ context: ExecutionContext
     ) -> ContainerPreparer.Result {
@@ -132,13 +132,13 @@ extension Allocation {
             guard let exit = claim.rank?.exit else {
                 return .goesOn([.supervisor(.end(id, because: .abandoned))])
             }
-            // The attempt has lasted until now.
+            // Clear the end time: the attempt lasted until all ranks had ended.
             ended = nil
             return .goesOn([.containerEnded(id, exit)])
         }
     }
 
-    /// Holds the end of a started rank 0 back until it has a verdict; returns whether it does.
+    /// Defers a started rank 0's end until there is a verdict; returns whether it did.
     mutating func holdsBack(_ event: ContainerEvent) -> Bool {
         guard spec.leadsRanks, phase != .creating, let rank = claim.rank, rank.verdict == nil
         else { return false }
@@ -161,7 +161,7 @@ extension ContainerEvent {
 }
 
 extension Claim {
-    /// Makes this the claim of a rank, if it is one; `false` if that must be given back.
+    /// Sets up a rank's claim, if it is one; `false` if the claim must be released.
     package mutating func serve(_ table: TaskTable, beside live: @autoclosure () -> [Allocation])
         -> Bool
     {
@@ -182,7 +182,7 @@ extension Claim {
         return true
     }
 
-    /// Gives the claim of an earlier daemon its duty again, if it is a rank's.
+    /// Restores the `RankDuty` of a rank's claim adopted from an earlier daemon.
     mutating func resumeRank(of record: TaskRecord, _ row: AttemptRow, _ table: TaskTable) {
         guard record.spec.ranks != nil else { return }
         let task = table.record(record.listedID)

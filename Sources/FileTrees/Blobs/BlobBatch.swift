@@ -1,8 +1,8 @@
 package import Model
 
-/// Several blobs in the body of one request or response: each as its digest, its length and its bytes.
+/// Several blobs in one request or response body, each as digest, length and bytes.
 ///
-/// A length has four bytes, the highest first. No blob is empty, so a length of 0 means that it could not be read.
+/// A length is four bytes, big-endian. No blob is empty, so 0 means that it could not be read.
 package struct BlobBatch {
     /// A blob's name and its stored bytes.
     package typealias Blob = (digest: BlobDigest, bytes: [UInt8])
@@ -21,7 +21,7 @@ package struct BlobBatch {
     /// Whether the bytes so far end with a whole blob.
     package var isAtBoundary: Bool { header == nil && pending.isEmpty }
 
-    /// What precedes a blob's bytes.
+    /// The digest and length that precede a blob's bytes.
     package static func header(of blob: Blob) -> [UInt8] {
         blob.digest.bytes + withUnsafeBytes(of: UInt32(blob.bytes.count).bigEndian, Array.init)
     }
@@ -50,7 +50,7 @@ package struct BlobBatch {
     }
 }
 
-/// A blob, and a tree by which a node can find it and check the right to read it.
+/// A blob with its tree, which a node uses to locate it and to check read access.
 package struct TreeBlob: Hashable, Sendable {
     /// The tree's root, and the blob.
     package let tree, digest: BlobDigest
@@ -66,7 +66,7 @@ package struct TreeBlob: Hashable, Sendable {
     /// Both digests, the tree's first.
     package var bytes: [UInt8] { tree.bytes + digest.bytes }
 
-    /// Reads the `bytes` of several; `nil` if the last one is cut off.
+    /// Parses concatenated `bytes` values; `nil` if the last one is cut off.
     package static func list(in bytes: [UInt8]) -> [TreeBlob]? {
         var (reader, blobs) = (ByteReader(bytes), [TreeBlob]())
         while reader.remaining > 0 {
@@ -80,6 +80,6 @@ package struct TreeBlob: Hashable, Sendable {
 }
 
 extension BlobDigest {
-    /// Its first 64 bits, for tables in which a whole digest would take ten times the memory.
+    /// The digest's first 64 bits, for tables where a whole one would take ten times the memory.
     package var key: UInt64 { bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) } }
 }

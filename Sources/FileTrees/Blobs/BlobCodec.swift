@@ -38,7 +38,7 @@ final class BlobCodec {
         return content[...]
     }
 
-    /// Tries a few samples of large content, so that media and archives cost no compression.
+    /// Compresses a few samples of large content, to skip compressing media and archives.
     private func looksCompressible(_ content: UnsafeRawBufferPointer) -> Bool {
         guard content.count >= 16 * Self.sampleCount * Self.sampleSizeBytes else { return true }
         return (0..<Self.sampleCount).contains { index in
@@ -64,7 +64,7 @@ final class BlobCodec {
     }
 
     private func expanded(_ frame: UnsafeRawBufferPointer, max: Int) -> [UInt8]? {
-        // "Unknown" and "error" are the two largest values, so the bound refuses them too.
+        // zstd's "unknown" and "error" sizes are the two largest values, so `max` rejects them too.
         let size = ZSTD_getFrameContentSize(frame.baseAddress, frame.count)
         if decompressor == nil { decompressor = ZSTD_createDCtx() }
         guard size > 0, size <= max, let decompressor else { return nil }

@@ -10,7 +10,7 @@ final class BlobOutlet {
     private let room = DispatchSemaphore(value: BlobOutlet.queuedCountMax)
     private let failure = Failure()
 
-    /// How many blobs may wait for the sink before the packer does.
+    /// How many blobs may wait for the sink before the packer blocks.
     private static let queuedCountMax = 4
 
     private final class Failure: Sendable {
@@ -60,7 +60,7 @@ final class BlobOutlet {
         try failure.check()
     }
 
-    /// Drops the queued blobs, and waits for the one that the sink is taking.
+    /// Drops the queued blobs, and waits for the sink to finish its current one.
     func abandon() {
         failure.record(FileTreeError.canceled)
         queue.sync {}
