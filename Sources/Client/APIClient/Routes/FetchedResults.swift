@@ -2,7 +2,7 @@ import ControlAPI
 package import Model
 import NIOHTTP1
 
-/// Tells the cluster which results of a task are whole on this machine, so that it need not keep them.
+/// Reports to the cluster which of a task's results are fully downloaded, so it need not keep them.
 ///
 /// A failed report only makes nodes keep them longer, so it is neither retried nor shown.
 package struct FetchedResults: Sendable {
@@ -11,7 +11,7 @@ package struct FetchedResults: Sendable {
     private var trees: [BlobDigest] = []
     private var chunks: [Int] = []
     private var lastReport = ContinuousClock.now
-    /// The latest report, which ends after the earlier ones; a download does not wait for it.
+    /// The latest report, which completes after the earlier ones; downloads don't wait for it.
     private var sending: Task<Void, Never>?
 
     /// How long the results of an array's chunks are collected for one report.
