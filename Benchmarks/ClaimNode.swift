@@ -119,7 +119,7 @@ final class ClaimNode: @unchecked Sendable {
                 let token = try? membership.issueToken(
                     lifetime: .seconds(600), at: ClaimNode.now
                 ).token
-            else { throw BenchFailure("the founder makes no token") }
+            else { throw BenchFailure("the bootstrap node issues no token") }
             return token
         }.get()
     }
@@ -245,7 +245,7 @@ final class ClaimNode: @unchecked Sendable {
         case .joinRefused(let refusal): joined?.fail(refusal)
         case .joinUnreachable: joined?.fail(BenchFailure("the seed does not answer"))
         case .dropped, .duplicateRefused, .refusedAsDuplicate, .left, .ringChanged, .ownEviction,
-            .keyRenewed,
+            .keyRotated,
             .superseded, .piggybackReceived, .olderJoinerRefused:
             break
         }

@@ -35,7 +35,7 @@ final class MembershipLedger: Sendable {
     private struct Records {
         var keys: [Int: String] = [:]
         var ready: [Int: Instant] = [:]
-        var views: [Int: [String: Entry]] = [:]
+        var memberLists: [Int: [String: Entry]] = [:]
         var failures: [(at: Instant, observer: Int, key: String)] = []
     }
 
@@ -49,8 +49,8 @@ final class MembershipLedger: Sendable {
                 records.keys[observer] = key
                 records.ready[observer] = now
             case .changed(let key, let state):
-                guard records.views[observer]?[key]?.state != state else { return }
-                records.views[observer, default: [:]][key] = Entry(state: state, since: now)
+                guard records.memberLists[observer]?[key]?.state != state else { return }
+                records.memberLists[observer, default: [:]][key] = Entry(state: state, since: now)
                 if state == .failed { records.failures.append((now, observer, key)) }
             }
         }
@@ -60,7 +60,7 @@ final class MembershipLedger: Sendable {
     func begin(_ observer: Int) {
         records.withLock { records in
             records.ready[observer] = nil
-            records.views[observer] = nil
+            records.memberLists[observer] = nil
         }
     }
 
@@ -73,7 +73,7 @@ final class MembershipLedger: Sendable {
 
     /// How many entries of all lists show a member as failed.
     var failedCount: Int {
-        records.withLock { $0.views.values.joined().count { $0.value.state == .failed } }
+        records.withLock { $0.memberLists.values.joined().count { $0.value.state == .failed } }
     }
 
     /// The time since which all `members` list each other; `nil` if any entry is missing.
@@ -83,9 +83,9 @@ final class MembershipLedger: Sendable {
         records.withLock { records in
             var latest: Instant?
             for observer in members {
-                let view = records.views[observer] ?? [:]
+                let memberList = records.memberLists[observer] ?? [:]
                 for subject in members where subject != observer {
-                    guard let key = records.keys[subject], let entry = view[key],
+                    guard let key = records.keys[subject], let entry = memberList[key],
                         entry.state == .alive || entry.state == .suspect
                     else { return nil }
                     latest = latest.map { max($0, entry.since) } ?? entry.since
@@ -102,7 +102,7 @@ final class MembershipLedger: Sendable {
         records.withLock { records in
             guard let key = records.keys[subject] else { return nil }
             let times = observers.compactMap { observer -> Instant? in
-                guard let entry = records.views[observer]?[key], entry.state == state else {
+                guard let entry = records.memberLists[observer]?[key], entry.state == state else {
                     return nil
                 }
                 return entry.since

@@ -53,7 +53,7 @@ package struct ClusterAdmin: Sendable {
         case .ringChanged(let change):
             EvictOperation.announce(change, membership) + KeyRotation.announce(change, membership)
                 + eviction.finishIfApplied(membership)
-        case .keyRenewed(let key): rotation.succeeded(key, membership)
+        case .keyRotated(let key): rotation.succeeded(key, membership)
         case .superseded: rotation.superseded()
         default: []
         }

@@ -28,7 +28,7 @@ package struct KeyRotation: Sendable {
         guard pending?.isAnswered ?? true else {
             throw Refusal(.conflict, "this node's key is already being rotated")
         }
-        guard !membership.speaks(under: key.publicKey) else {
+        guard !membership.hasKey(under: key.publicKey) else {
             throw Refusal(
                 .unavailable,
                 "this node's key was just rotated, and the new key is not on disk yet; try again later"
@@ -97,7 +97,7 @@ package struct KeyRotation: Sendable {
 
     /// Logs another node's key rotation.
     static func announce(_ change: KeyRingChange, _ membership: Membership) -> [Action] {
-        guard let node = change.renewed, node != membership.id else { return [] }
+        guard let node = change.rotatedNode, node != membership.id else { return [] }
         return [.notice(.info, "node \(membership.displayName(of: node)) has rotated its key")]
     }
 

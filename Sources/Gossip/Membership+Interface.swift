@@ -129,7 +129,7 @@ extension Membership {
     package var isSuperseded: Bool { identity.isSuperseded }
 
     /// Whether this is the node's current key.
-    package func speaks(under other: PublicKey) -> Bool { identity.key.publicKey == other }
+    package func hasKey(under other: PublicKey) -> Bool { identity.key.publicKey == other }
 
     /// The rows from which a restart with the current key recovers the node's ID.
     package var keyRows: [DurableWrite] {

@@ -337,7 +337,7 @@ static int prepare(int argc, char **argv, int *index) {
 
 // Resets the OOM score inherited from the daemon, so that tasks are killed before the machine's
 // other services. A rootless process may be denied this, but then has no protection to give up.
-static void be_ordinary(void) {
+static void reset_oom_score(void) {
     int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (score < 0) return;
     if (write(score, "0", 1) < 0) errno = 0;
@@ -358,13 +358,13 @@ int main(int argc, char **argv) {
         index++;
     }
     if (index + 1 < argc && strcmp(argv[index], "--here") == 0) {
-        be_ordinary();
+        reset_oom_score();
         execv(argv[index + 1], argv + index + 1);
         return fail("run", argv[index + 1]);
     }
     int status = enter_users(argc, argv, &index, &has_users);
     if (status != 0) return status;
-    if (!has_users) be_ordinary();
+    if (!has_users) reset_oom_score();
     if (unshare(CLONE_NEWNS) != 0) return fail("create", "a mount namespace");
     // Host unmounts must propagate here, to free the file system, but no mount propagates back.
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)

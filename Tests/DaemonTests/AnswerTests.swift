@@ -10,7 +10,7 @@ import Testing
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct AnswerTests {
     /// Runs `body` with two nodes, the first connected to the second, and then closes them.
-    private func withExecSession(
+    private func withConnection(
         limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) },
         _ body: (_ here: StreamPeer, _ there: StreamPeer) async throws -> Void
@@ -18,7 +18,7 @@ struct AnswerTests {
         let here = try await StreamPeer.open(standing: standing)
         let there = try await StreamPeer.open(limits: limits)
         do {
-            try await call(there, by: here)
+            try await connect(there, by: here)
             try await body(here, there)
         } catch {
             for peer in [here, there] { await peer.close() }
@@ -27,7 +27,7 @@ struct AnswerTests {
         for peer in [here, there] { await peer.close() }
     }
 
-    private func call(
+    private func connect(
         _ there: StreamPeer, by here: StreamPeer, as node: NodeID? = nil
     ) async throws {
         let frame = StreamPeer.frame(of: here.id, [1])
@@ -36,7 +36,7 @@ struct AnswerTests {
     }
 
     @Test func `a peer is answered on the connection that it opened`() async throws {
-        try await withExecSession { here, there in
+        try await withConnection { here, there in
             for content in 1...3 as ClosedRange<UInt8> {
                 let answer = StreamPeer.frame(of: there.id, [content])
                 try await there.send(answer, to: here.address, of: here.id)
@@ -51,7 +51,7 @@ struct AnswerTests {
     @Test(arguments: [true, false])
     func `either end of a stream learns which peer has gone`(isCallerGone: Bool) async throws {
         let (here, there) = (try await StreamPeer.open(), try await StreamPeer.open())
-        try await call(there, by: here)
+        try await connect(there, by: here)
         let (gone, left) = isCallerGone ? (here, there) : (there, here)
         await gone.close()
         var ends = left.ends.makeAsyncIterator()
@@ -60,10 +60,10 @@ struct AnswerTests {
     }
 
     @Test func `a connection to an unidentified seed is reused for its ID`() async throws {
-        try await withExecSession { here, there in
+        try await withConnection { here, there in
             let other = try await StreamPeer.open()
-            try await call(other, by: here, as: NodeID.none)
-            try await call(other, by: here)
+            try await connect(other, by: here, as: NodeID.none)
+            try await connect(other, by: here)
             #expect(try await other.counts().all == 1)
             // Another ID at that address needs a new connection, which fails.
             try await here.send(
@@ -74,9 +74,9 @@ struct AnswerTests {
     }
 
     @Test func `two peers with one key each get their own replies`() async throws {
-        try await withExecSession { here, there in
+        try await withConnection { here, there in
             let duplicate = try await StreamPeer.open(seed: here.seed)
-            try await call(there, by: duplicate)
+            try await connect(there, by: duplicate)
             for (peer, content) in [(here, 1), (duplicate, 2)] as [(StreamPeer, UInt8)] {
                 let answer = StreamPeer.frame(of: there.id, [content])
                 try await there.send(answer, to: peer.address, of: peer.id)
@@ -88,7 +88,7 @@ struct AnswerTests {
     }
 
     @Test func `a peer that connects twice is answered on the later connection`() async throws {
-        try await withExecSession { here, there in
+        try await withConnection { here, there in
             let answer = StreamPeer.frame(of: there.id, [1])
             try await there.send(answer, to: here.address, of: here.id)
             #expect(await here.next()?.bytes == answer)
@@ -96,7 +96,7 @@ struct AnswerTests {
             try await here.loop.submit { [transport = here.transport, seed = here.seed] in
                 transport.replaceIdentity(try StreamIdentity(seed: seed))
             }.get()
-            try await call(there, by: here)
+            try await connect(there, by: here)
             try await there.send(answer, to: here.address, of: here.id)
             #expect(await here.next()?.bytes == answer)
             #expect(try await there.outgoingCount() == 0)
@@ -104,7 +104,7 @@ struct AnswerTests {
     }
 
     @Test func `a node with a new key answers on a connection that proves it`() async throws {
-        try await withExecSession { here, there in
+        try await withConnection { here, there in
             let newer = try StreamIdentity(seed: StreamPeer.randomSeed())
             try await there.loop.submit { [transport = there.transport] in
                 transport.replaceIdentity(newer)
@@ -120,7 +120,7 @@ struct AnswerTests {
         var limits = StreamLimits.patient
         limits.idleTime = .zero
         limits.sweepTime = .hours(1)
-        try await withExecSession(limits: limits) { here, there in
+        try await withConnection(limits: limits) { here, there in
             let answer = StreamPeer.frame(of: there.id, [1])
             try await there.send(answer, to: here.address, of: here.id)
             #expect(await here.next()?.bytes == answer)
@@ -132,7 +132,7 @@ struct AnswerTests {
         async throws
     {
         let sizeBytesMax = StreamPeer.frame(of: .none, [1]).count
-        try await withExecSession(
+        try await withConnection(
             standing: { .unauthenticated($0, frameSizeBytesMax: sizeBytesMax) }
         ) { here, there in
             let victim = NodeKey(seed: StreamPeer.randomSeed()).id

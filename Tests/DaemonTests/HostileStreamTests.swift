@@ -232,11 +232,11 @@ struct HostileStreamTests {
         ) { peer in
             var unauthenticated: [StreamPeer] = []
             for _ in 1...3 {
-                let unauthenticated = try await StreamPeer.open()
-                let frame = StreamPeer.frame(of: unauthenticated.id, [1])
-                try await unauthenticated.send(frame, to: peer.address, of: peer.id)
+                let client = try await StreamPeer.open()
+                let frame = StreamPeer.frame(of: client.id, [1])
+                try await client.send(frame, to: peer.address, of: peer.id)
                 #expect(await peer.next()?.bytes == frame)
-                unauthenticated.append(unauthenticated)
+                unauthenticated.append(client)
             }
             // The third peer displaces the first, and the other two time out.
             for _ in 1...3 { #expect(await peer.refusal() == .unauthenticatedEnded) }

@@ -26,12 +26,12 @@ import Testing
     }
 
     /// Simulates a failed daemon start in a directory, which may already exist.
-    private func fail(in path: String, afterLife hasLived: Bool = false) throws {
+    private func fail(in path: String, afterRun hasRun: Bool = false) throws {
         let directory = try DataDirectory(path)
         _ = try directory.keys.seed()
         try FileManager.default.createDirectory(
             atPath: "\(path)/images/blobs", withIntermediateDirectories: true)
-        if hasLived { directory.fresh?.keep() }
+        if hasRun { directory.fresh?.keep() }
         directory.fresh?.removeUnlessKept()
     }
 
@@ -49,7 +49,7 @@ import Testing
         try fail(in: own)
         #expect(try manager.contentsOfDirectory(atPath: own) == ["lost+found"])
         // Peers may know a node that has run, so its files are kept for the next start.
-        try fail(in: own, afterLife: true)
+        try fail(in: own, afterRun: true)
         let kept = try manager.contentsOfDirectory(atPath: own).sorted()
         #expect(kept == ["images", "lock", "lost+found", "node.key"])
         try fail(in: own)

@@ -36,10 +36,10 @@ import Testing
             let ring = try #require(network.machines[observer].membership?.ring)
             let key = try #require(ring[network.id(number)])
             #expect(key != old.publicKey)
-            #expect(ring.speaker(under: key.id) == (network.id(number), false))
-            #expect(ring.speaker(under: old.publicKey.id) == (network.id(number), true))
+            #expect(ring.keyOwner(under: key.id) == (network.id(number), false))
+            #expect(ring.keyOwner(under: old.publicKey.id) == (network.id(number), true))
             let outsider = network.machines[6].key.publicKey.id
-            #expect(ring.speaker(under: outsider) == (outsider, false))
+            #expect(ring.keyOwner(under: outsider) == (outsider, false))
             #expect(ring.admissions.count == 4)
         }
         let prints = (0..<5).compactMap { network.machines[$0].membership?.fingerprint }

@@ -58,7 +58,7 @@ import Testing
         var other = checker
         other.dropped(task, isAcknowledged: true, by: "n1", at: 1)
         #expect(other.violation != nil)
-        checker.saw(status(.canceled), wasCancelWished: true, by: "n1", at: 1)
+        checker.saw(status(.canceled), wasCancelRequested: true, by: "n1", at: 1)
         checker.dropped(task, isAcknowledged: true, by: "n1", at: 2)
         #expect(checker.violation == nil)
     }
@@ -149,19 +149,19 @@ import Testing
         var checker = Checker()
         checker.started(container(1), on: "n1", at: 0)
         checker.ended(container(1), exit: ExitStatus(code: 0), on: "n1")
-        checker.saw(status(.complete), wasCancelWished: true, by: "n1", at: 1)
-        checker.saw(status(.complete), wasCancelWished: true, by: "n2", at: 2)
+        checker.saw(status(.complete), wasCancelRequested: true, by: "n1", at: 1)
+        checker.saw(status(.complete), wasCancelRequested: true, by: "n2", at: 2)
         #expect(checker.violation == nil)
-        checker.saw(status(.canceled), wasCancelWished: true, by: "n3", at: 3)
+        checker.saw(status(.canceled), wasCancelRequested: true, by: "n3", at: 3)
         #expect(checker.violation != nil)
     }
 
     struct Lie: Sendable, CustomTestStringConvertible {
         var state: TaskState
         var restart: RestartPolicy = .onNodeLoss
-        var wasCancelWished = false
+        var wasCancelRequested = false
         var isLie: Bool
-        var testDescription: String { "\(state) \(restart) \(wasCancelWished)" }
+        var testDescription: String { "\(state) \(restart) \(wasCancelRequested)" }
     }
 
     @Test(
@@ -169,7 +169,7 @@ import Testing
         arguments: [
             Lie(state: .complete, isLie: true),
             Lie(state: .canceled, isLie: true),
-            Lie(state: .canceled, wasCancelWished: true, isLie: false),
+            Lie(state: .canceled, wasCancelRequested: true, isLie: false),
             Lie(state: .lost, isLie: true),
             Lie(state: .lost, restart: .never, isLie: false),
             Lie(state: .failed, isLie: true),
@@ -178,7 +178,7 @@ import Testing
     func `an end that is not true is noticed`(row: Lie) {
         var checker = Checker()
         checker.saw(
-            status(row.state, restart: row.restart), wasCancelWished: row.wasCancelWished,
+            status(row.state, restart: row.restart), wasCancelRequested: row.wasCancelRequested,
             by: "n1", at: 0)
         #expect((checker.violation != nil) == row.isLie)
     }
@@ -224,7 +224,7 @@ import Testing
         var told = status(row.state, exit: row.told)
         told.spec.command = row.command
         told.spec.timeout = row.timeout
-        checker.saw(told, wasCancelWished: false, by: "n1", at: 1)
+        checker.saw(told, wasCancelRequested: false, by: "n1", at: 1)
         #expect((checker.violation != nil) == row.isLie)
     }
 

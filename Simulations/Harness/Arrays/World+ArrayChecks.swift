@@ -74,10 +74,10 @@ extension World {
             attempt: 0, isCancelRequested: false, isUnconfirmed: false,
             submitted: WallTime(milliseconds: 0), reason: outcome.reason.message)
         let isStopped =
-            job.isCancelWished || ledger.hasTooManyFailures || hasCollectedParent(job)
+            job.isCancelRequested || ledger.hasTooManyFailures || hasCollectedParent(job)
         // All chunks need the same trees, so one chunk's wait for them counts for the others.
         checker.saw(
-            status, wasCancelWished: isStopped, lackedInputs: treeChecker.lackedInputs(job.id),
+            status, wasCancelRequested: isStopped, lackedInputs: treeChecker.lackedInputs(job.id),
             by: "the lock, as \(name(chunk))", at: now)
         switch outcome.kind {
         case .canceled: count(.chunkStopped)
@@ -104,7 +104,7 @@ extension World {
             checker.fail("\(subject), and passes over chunk \(start) of its window", at: now)
         }
         guard !isEndedByParents(job, outcome) else { return }
-        if let objection = ledger.objection(to: outcome.kind, isCancelDue: job.isCancelWished) {
+        if let objection = ledger.objection(to: outcome.kind, isCancelDue: job.isCancelRequested) {
             checker.fail("\(subject), but \(objection)", at: now)
         }
         switch outcome.kind {

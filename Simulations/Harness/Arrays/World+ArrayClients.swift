@@ -81,7 +81,7 @@ extension World {
         guard arrayChecker.close(of: id) == nil else { return }
         queue.insert(.client(.insist(number)), at: now + 2_000_000_000)
         guard let machine = anyMember() else { return }
-        clients.jobs[number].isCancelWished = true
+        clients.jobs[number].isCancelRequested = true
         ask(machine, .cancel(id), for: .cancel(number))
     }
 
@@ -129,7 +129,7 @@ extension World {
         where job.submitted != nil && filter.labels == job.spec.labels
             && (submitter == nil || job.spec.submitter == submitter)
         {
-            clients.jobs[number].isCancelWished = true
+            clients.jobs[number].isCancelRequested = true
             if machine.node?.task(job.id)?.state.isTerminal == false { open.append(job.id) }
         }
         arrayChecker.bulkTargets[request] = open
@@ -142,7 +142,8 @@ extension World {
             checker.fail("\(machine.name) left task \(task) out of a bulk cancel", at: now)
         }
         for task in tasks {
-            guard let number = clients.number(of: task), clients.jobs[number].isCancelWished else {
+            guard let number = clients.number(of: task), clients.jobs[number].isCancelRequested
+            else {
                 return checker.fail("\(machine.name) canceled \(task) in bulk by mistake", at: now)
             }
             cancelAccepted(number, by: machine)

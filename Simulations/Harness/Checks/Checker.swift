@@ -211,7 +211,7 @@ package struct Checker: Sendable {
     ///
     /// `lackedInputs` means that an attempt timed out waiting for its inputs, which is a failure.
     package mutating func saw(
-        _ status: TaskStatus, wasCancelWished: Bool, lackedInputs: Bool = false, by node: String,
+        _ status: TaskStatus, wasCancelRequested: Bool, lackedInputs: Bool = false, by node: String,
         at time: Int64
     ) {
         guard status.state.isTerminal, !status.isUnconfirmed else { return }
@@ -223,12 +223,12 @@ package struct Checker: Sendable {
         }
         outcomes[status.id] = status.state
         if lackedInputs, status.state == .failed, status.exit?.code == 125 { return }
-        if let lie = lie(in: status, wasCancelWished: wasCancelWished) {
+        if let lie = lie(in: status, wasCancelRequested: wasCancelRequested) {
             fail("task \(status.id) is \(status.state.rawValue) on \(node), but \(lie)", at: time)
         }
     }
 
-    private func lie(in status: TaskStatus, wasCancelWished: Bool) -> String? {
+    private func lie(in status: TaskStatus, wasCancelRequested: Bool) -> String? {
         switch status.state {
         case .complete where status.exit?.code != 0 || exitCodes[status.id]?.contains(0) != true:
             "no attempt exited with 0"
@@ -236,7 +236,7 @@ package struct Checker: Sendable {
             "no attempt failed with \(status.exit.map { "\($0.code)" } ?? "no exit code")"
         case .lost where status.spec.restart != .never && status.spec.attemptsMax == nil:
             "its restart policy allows another attempt"
-        case .canceled where !wasCancelWished:
+        case .canceled where !wasCancelRequested:
             "no client canceled it"
         default:
             nil

@@ -10,7 +10,7 @@ extension World {
     var blobTiming: BlobTiming { BlobTiming(profile: scenario.profile) }
 
     /// All machines with a disk, including a duplicate node.
-    var disks: [Machine] { machines + [impostor].compactMap { $0 } }
+    var disks: [Machine] { machines + [duplicateNode].compactMap { $0 } }
 
     // MARK: Submissions
 
@@ -183,7 +183,7 @@ extension World {
     /// Records that a tree was dropped, and checks that it was not a needed last copy.
     func dropped(_ tree: BlobDigest, by machine: Machine) {
         treeChecker.removed(tree, at: now)
-        guard !disks.contains(where: { $0.blobs.has(tree) }), machine !== impostor,
+        guard !disks.contains(where: { $0.blobs.has(tree) }), machine !== duplicateNode,
             !treeChecker.wasAway(machine.index), !treeChecker.wasNearlyFull(machine.index),
             let job = jobs(naming: tree).first(where: { neededTrees(of: $0).contains(tree) }),
             !isExcused(job)

@@ -68,7 +68,8 @@ extension World {
 
     /// Checks that dropping the last copy of an unfetched result is recorded in its task.
     func checkLastCopy(of tree: BlobDigest, droppedBy machine: Machine, since arrival: Int64) {
-        guard machine !== impostor, let (task, job) = awaitedOwner(of: tree, on: machine) else {
+        guard machine !== duplicateNode, let (task, job) = awaitedOwner(of: tree, on: machine)
+        else {
             return
         }
         guard !disks.contains(where: { $0.blobs.has(tree) }) else {

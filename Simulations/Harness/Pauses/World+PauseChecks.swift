@@ -23,7 +23,7 @@ extension World {
     ///
     /// To the cluster, their node has returned without them, which ends their patience.
     func noteDisowned(_ task: TaskID, by machine: Machine) {
-        guard pauses.isOn, impostor?.key.id == machine.key.id,
+        guard pauses.isOn, duplicateNode?.key.id == machine.key.id,
             let duplicate = disks.first(where: { $0 !== machine && $0.key.id == machine.key.id })
         else { return }
         for row in machine.node?.task(task)?.attempts ?? [] where row.phase == .lost {
@@ -66,7 +66,7 @@ extension World {
     /// Whether a drop is useless: the leader sees all other nodes full, with nothing to preempt.
     private func isInVain(dropping id: ContainerID, of holder: Machine, on leader: Machine) -> Bool
     {
-        guard let node = leader.node, let job = job(owning: id.task), !job.isCancelWished,
+        guard let node = leader.node, let job = job(owning: id.task), !job.isCancelRequested,
             job.spec.restart != .never, !pauses.disowned.contains(id), !scenario.hasTimedWork,
             Self.claimLosses.allSatisfy({ counts.incidents[$0] == nil }),
             let attempts = node.task(id.task)?.attempts, attempts.count == 1,
@@ -90,7 +90,7 @@ extension World {
         -> Duration?
     {
         let owner = ranks.owners[id.task] ?? id.task
-        guard let job = job(owning: id.task), !job.isCancelWished, job.spec.array == nil,
+        guard let job = job(owning: id.task), !job.isCancelRequested, job.spec.array == nil,
             !pauses.disowned.contains(id),
             let limit = job.spec.patienceLimit, let task = leader.node?.task(owner),
             let zero = task.attempts.last, !zero.phase.isTerminal || owner == id.task,

@@ -29,7 +29,7 @@ struct LockDisk {
         }
         isIdle = false
         underWay = ticket
-        begins = now + LockDisk.rest(changes, using: &random)
+        begins = now + LockDisk.remainingBusyTime(changes, using: &random)
         return begins + LockDisk.length(using: &random)
     }
 
@@ -58,7 +58,9 @@ struct LockDisk {
     ///   - changes: How many table changes the node persists per second.
     ///   - random: Decides whether a change is being written, and for how much longer.
     /// - Returns: Nanoseconds; zero if the disk is not busy.
-    private static func rest(_ changes: Double, using random: inout SeededGenerator) -> Int64 {
+    private static func remainingBusyTime(_ changes: Double, using random: inout SeededGenerator)
+        -> Int64
+    {
         let (least, most) = (sync.least.seconds, sync.most.seconds)
         let perWrite = changes * (least + most) / 2
         let busy = perWrite * exponential(min(perWrite, 50))

@@ -59,8 +59,8 @@ extension StealingCluster {
         news[number].claim(by: node, at: now, told: told, pattern)
         changeShares(for: task, isClaim: true, on: node, told: told, pattern)
         if open[task.user].countClaim() {
-            let backoff = open[task.user].numbers.filter { !isKnownAsClaimed(Int($0)) }
-            open[task.user].prune(keeping: backoff)
+            let rest = open[task.user].numbers.filter { !isKnownAsClaimed(Int($0)) }
+            open[task.user].prune(keeping: rest)
         }
         news[number].token = token
         if isEager {

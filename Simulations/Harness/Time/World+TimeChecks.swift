@@ -102,7 +102,8 @@ extension World {
 
     /// Whether a run became due in a pause that every node has known of without a break.
     private func isPausedEverywhere(_ schedule: ScheduleLedger, whenDue due: Int64) -> Bool {
-        guard let since = schedule.pausedEverywhere, let pause = schedule.pause, impostor == nil,
+        guard let since = schedule.pausedEverywhere, let pause = schedule.pause,
+            duplicateNode == nil,
             machines.allSatisfy({ $0.startedAt < pause.lowerBound })
         else { return false }
         let surelyPaused = latestMinute(
@@ -145,7 +146,7 @@ extension World {
             id: close.task, state: outcome.kind.shownState, spec: spec, exit: outcome.exit,
             attempt: 0, isCancelRequested: false, isUnconfirmed: false, submitted: trueTime,
             reason: outcome.reason.message)
-        checker.saw(status, wasCancelWished: false, by: "the lock", at: now)
+        checker.saw(status, wasCancelRequested: false, by: "the lock", at: now)
     }
 
     private func checkSkip(_ skip: RunSkip, from time: DueTime, of number: Int) {
@@ -206,7 +207,7 @@ extension World {
     }
 
     private func hasLost(_ schedule: ScheduleLedger) -> Bool {
-        lastLoss > schedule.addAt || impostor != nil
+        lastLoss > schedule.addAt || duplicateNode != nil
     }
 
     /// Checks that every run of a closed schedule, future ones included, ended or was skipped.

@@ -48,7 +48,7 @@ struct Job: Sendable {
     /// Whether a node has acknowledged it.
     var isAcknowledged = false
     /// Whether the client has requested a cancel.
-    var isCancelWished = false
+    var isCancelRequested = false
     /// Whether a node has accepted the cancel, or refused it as too late.
     var isCancelSettled = false
     /// The disk of the node that accepted the cancel, which must hold while that disk survives.

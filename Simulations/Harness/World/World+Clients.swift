@@ -92,7 +92,7 @@ extension World {
         guard !job.isCancelSettled else { return }
         queue.insert(.client(.cancel(number)), at: now + 2_500_000_000)
         guard job.isAcknowledged, let machine = anyMember() else { return }
-        clients.jobs[number].isCancelWished = true
+        clients.jobs[number].isCancelRequested = true
         ask(machine, .cancel(job.id), for: .cancel(number))
     }
 

@@ -38,7 +38,7 @@ extension World {
         } catch {
             // An evicted key cannot start: the machine is replaced later, a duplicate ends now.
             guard !evicted.contains(machine.key.id) else {
-                if machine === impostor { end(machine) }
+                if machine === duplicateNode { end(machine) }
                 return
             }
             return checker.fail("\(machine.name) failed to start: \(error.message)", at: now)

@@ -9,17 +9,17 @@ package import Model
 extension World {
     /// A machine by its index; the index after the last is the duplicate.
     func place(_ index: Int) -> Machine {
-        guard index >= machines.count, let impostor else { return machines[index] }
-        return impostor
+        guard index >= machines.count, let duplicateNode else { return machines[index] }
+        return duplicateNode
     }
 
     /// Whether a duplicate's daemon runs, or is about to.
-    var isCopyAround: Bool { impostor?.isEnded == false }
+    var isCopyAround: Bool { duplicateNode?.isEnded == false }
 
     /// Whether a duplicate runs, or stopped so recently that its packets may be in flight and still
     /// stop another daemon.
     var wasCopyAround: Bool {
-        isCopyAround || impostor?.endedAt.map { now - $0 < World.packetDelayMax } ?? false
+        isCopyAround || duplicateNode?.endedAt.map { now - $0 < World.packetDelayMax } ?? false
     }
 
     /// The longest packet delay in nanoseconds, including stalled connections.
@@ -28,7 +28,7 @@ extension World {
     /// Copies a disk, and starts a daemon with it.
     func clone(_ original: Machine) -> Bool {
         guard machines.count > 2, !isCopyAround, !isAnybodyLeaving,
-            impostor?.runtime.isEmpty ?? true,
+            duplicateNode?.runtime.isEmpty ?? true,
             original.node?.isMember == true, original.pausedUntil <= now
         else { return false }
         let copy = newMachine(machines.count, random.boots.next())
@@ -38,11 +38,11 @@ extension World {
         copy.blobs = original.blobs
         copy.isNewer = original.isNewer
         copy.isOlder = original.isOlder
-        copy.instance = (impostor?.instance ?? 0) + 1
-        copy.incarnation = (impostor?.incarnation ?? 0) + 1
+        copy.instance = (duplicateNode?.instance ?? 0) + 1
+        copy.incarnation = (duplicateNode?.incarnation ?? 0) + 1
         // The previous duplicate's disk is lost.
-        if impostor != nil { lastLoss = now }
-        impostor = copy
+        if duplicateNode != nil { lastLoss = now }
+        duplicateNode = copy
         checker.forgets(copy.name)
         trace.note("\(copy.name) has a copy of \(original.name)'s disk", at: now)
         switch random.incidents.index(below: 4) {
@@ -68,11 +68,11 @@ extension World {
 
     /// Puts the duplicate on a random side of a partition.
     func addCopy(to group: inout [Int], or others: inout [Int]) {
-        guard isCopyAround, let impostor else { return }
+        guard isCopyAround, let duplicateNode else { return }
         if random.incidents.happens(0.5) {
-            group.append(impostor.index)
+            group.append(duplicateNode.index)
         } else {
-            others.append(impostor.index)
+            others.append(duplicateNode.index)
         }
     }
 
@@ -84,20 +84,20 @@ extension World {
             crash(machine)
             return restart(machine, after: span(.seconds(1), .seconds(4)))
         }
-        guard let impostor, wasCopyAround else {
+        guard let duplicateNode, wasCopyAround else {
             return checker.fail(
                 "\(machine.name) stopped although no duplicate exists: \(reason)", at: now)
         }
         counts.clonesStopped += 1
-        if machine === impostor { return end(impostor) }
-        guard machine.key.id == impostor.key.id else {
+        if machine === duplicateNode { return end(duplicateNode) }
+        guard machine.key.id == duplicateNode.key.id else {
             return checker.fail(
                 "\(machine.name) stopped because of another node's duplicate: \(reason)", at: now)
         }
         // The duplicate has run longer: an operator stops it, and restarts the original.
         crash(machine)
         restart(machine, after: span(.seconds(1), .seconds(4)))
-        if isCopyAround { end(impostor) }
+        if isCopyAround { end(duplicateNode) }
     }
 
     /// Stops a duplicate's daemon for good; its containers end with its lease or a purge.
@@ -122,11 +122,11 @@ extension World {
 
     /// Stops a duplicate whose original stays down, as an operator would.
     func endCopy(of absentees: Set<Int>) {
-        guard let impostor, isCopyAround,
-            absentees.contains(where: { machines[$0].key.id == impostor.key.id })
+        guard let duplicateNode, isCopyAround,
+            absentees.contains(where: { machines[$0].key.id == duplicateNode.key.id })
         else { return }
-        end(impostor)
-        purge(impostor, impostor.instance)
+        end(duplicateNode)
+        purge(duplicateNode, duplicateNode.instance)
     }
 
     /// Marks the tasks that may wait for a stopping duplicate until its node is forgotten.

@@ -46,7 +46,7 @@ extension World {
     /// Wipes the machine of a node that was evicted or has left, and rejoins it as a new node; an
     /// evicted duplicate is stopped.
     func replace(_ machine: Machine) {
-        if machine === impostor {
+        if machine === duplicateNode {
             if isCopyAround, evicted.contains(machine.key.id) { end(machine) }
             return
         }
@@ -61,7 +61,7 @@ extension World {
         machine.isEvicted = false
         machine.hasLeft = false
         lastWipe = now
-        for number in clients.jobs.indices where clients.jobs[number].isCancelWished {
+        for number in clients.jobs.indices where clients.jobs[number].isCancelRequested {
             // The wiped node may have been the only one to know of the cancel.
             guard checker.outcome(of: clients.jobs[number].id) == nil else { continue }
             clients.jobs[number].isCancelSettled = false

@@ -50,9 +50,9 @@ extension World {
         setClocksRight()
         let absent = absentees.sorted()
         endCopy(of: absentees)
-        if isCopyAround, let impostor {
-            network.cut(from: absent, to: [impostor.index])
-            network.cut(from: [impostor.index], to: absent)
+        if isCopyAround, let duplicateNode {
+            network.cut(from: absent, to: [duplicateNode.index])
+            network.cut(from: [duplicateNode.index], to: absent)
         }
         network.cut(from: absent, to: present)
         network.cut(from: present, to: absent)

@@ -38,7 +38,7 @@ extension World {
             return nil
         }
         let number = Int(address.ip[1]) << 16 | Int(address.ip[2]) << 8 | Int(address.ip[3])
-        if number == machines.count + 1 { return impostor }
+        if number == machines.count + 1 { return duplicateNode }
         return (1...machines.count).contains(number) ? machines[number - 1] : nil
     }
 

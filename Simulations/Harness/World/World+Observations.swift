@@ -67,7 +67,7 @@ extension World {
             count(.clockWarning)
         case .memberChanged(let node, .evicted):
             noteEviction(node)
-            if machine === impostor, node == machine.key.id {
+            if machine === duplicateNode, node == machine.key.id {
                 // An operator notices the evicted duplicate, and stops it.
                 queue.insert(
                     .relief(.replace(machine.index)), at: now + span(.seconds(1), .seconds(10)))
@@ -100,7 +100,7 @@ extension World {
         }
         if !isChunk { historyChecker.ended(task, at: now) }
         checker.saw(
-            status, wasCancelWished: job.isCancelWished,
+            status, wasCancelRequested: job.isCancelRequested,
             lackedInputs: treeChecker.lackedInputs(task), by: machine.name, at: now)
     }
 

@@ -26,9 +26,9 @@ extension World {
             if machine.isOlder { return "\(machine.name) is not upgraded" }
             if !node.isMember { return "\(machine.name) has not joined" }
         }
-        if isCopyAround, let impostor {
+        if isCopyAround, let duplicateNode {
             return
-                "duplicate \(impostor.name) remains: \(impostor.node == nil ? "down" : "running")"
+                "duplicate \(duplicateNode.name) remains: \(duplicateNode.node == nil ? "down" : "running")"
         }
         if let reason = unsettledDrain(among: present) { return reason }
         if let reason = unsettledLimits(among: present) { return reason }

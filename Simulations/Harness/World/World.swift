@@ -55,7 +55,7 @@ package final class World {
     /// The run's parameters.
     package let scenario: Scenario
     /// The current or last duplicate: a machine that runs from a copy of another's disk.
-    var impostor: Machine?
+    var duplicateNode: Machine?
     /// The run's faults and their severity.
     package internal(set) var faults: Faults
     /// Virtual time in nanoseconds.

@@ -85,11 +85,12 @@ struct ClusterTable {
                 "cluster: it also has \(unlisted.joined(separator: ", ")); to include their hosts, name them in 'up'"
             ]
         let names = Dictionary(grouping: rows.compactMap(\.node)) { $0 }
-        let twins = grouped { row in
+        let duplicates = grouped { row in
             guard let name = row.node, names[name]?.count != 1 else { return [] }
             return ["each node is called \(name); rename them with 'up HOST --set name=NAME'"]
         }
-        let parts = [table.lines, grouped(\.remedies) + twins, rest + findings + errors].filter {
+        let parts = [table.lines, grouped(\.remedies) + duplicates, rest + findings + errors].filter
+        {
             !$0.isEmpty
         }
         return Array(parts.joined(separator: [""]))

@@ -63,9 +63,10 @@ struct HostAccess {
         let places = Dictionary(grouping: group.filter { $0.isRoot == false }) {
             $0.facts.map { "\($0.hostName) \($0.home)" }
         }
-        guard let twins = places.values.first(where: { $0.count > 1 }) else { return }
+        guard let duplicates = places.values.first(where: { $0.count > 1 }) else { return }
         throw ClientFailure(
-            "\(twins.names) have the same host name and home folder; give each its own host name")
+            "\(duplicates.names) have the same host name and home folder; give each its own host name"
+        )
     }
 
     private func givePasswords(_ group: HostGroup) throws {

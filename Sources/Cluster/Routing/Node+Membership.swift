@@ -25,7 +25,7 @@ extension Node {
             perform(warnings.joined(membership))
             shareMembers()
             lock(.openSession(keeping: [], guide: sponsor))
-        case .joinRefused, .joinUnreachable, .keyRenewed: perform(admin.handle(effect, membership))
+        case .joinRefused, .joinUnreachable, .keyRotated: perform(admin.handle(effect, membership))
         case .ringChanged:
             shareMembers()
             perform(admin.handle(effect, membership))

@@ -15,7 +15,7 @@ struct DetachedService: NodeService {
 
     var isAlive: Bool { child?.hasEnded() == false }
 
-    var lastWords: String {
+    var lastLogLine: String {
         "\(Files.text(layout.log)?.split(separator: "\n").last ?? "") (see \(layout.log))"
     }
 

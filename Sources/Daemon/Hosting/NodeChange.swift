@@ -90,7 +90,9 @@ struct NodeChange {
         while let ailment = try await choices.node.ailment(
             needsQuorum: entry != .resume(needsQuorum: false), before: before)
         {
-            guard service.isAlive else { throw StartFailure("it has exited: \(service.lastWords)") }
+            guard service.isAlive else {
+                throw StartFailure("it has exited: \(service.lastLogLine)")
+            }
             guard ContinuousClock.now < deadline else {
                 throw StartFailure("it is unhealthy: \(ailment)")
             }

@@ -8,7 +8,7 @@ protocol NodeService {
     /// Whether the daemon launched by `start` still runs.
     var isAlive: Bool { get }
     /// The end of the daemon's log.
-    var lastWords: String { get }
+    var lastLogLine: String { get }
 
     /// Whether this service runs the process and is already enabled.
     func isInCharge(of process: DaemonProcess) -> Bool

@@ -47,7 +47,7 @@ struct SystemdService: NodeService {
 
     var isAlive: Bool { property("MainPID") != "0" }
 
-    var lastWords: String {
+    var lastLogLine: String {
         // Match by PID: journald does not know the unit of a process that exited at once.
         let process = "_PID=\(property("ExecMainPID") ?? "")"
         let line = try? HostTool.run(["journalctl", "-qb", "-n1", "-ocat", process])

@@ -10,7 +10,7 @@ final class FreshDirectory: Sendable {
     private let path: String
     /// The directories that the daemon created, outermost first.
     private let made: [String]
-    private let hasLived = Atomic(false)
+    private let hasRun = Atomic(false)
 
     /// Entries that still count as empty; a rootless daemon creates some before it re-execs.
     private static let blank: Set<String> = ["lock", "run", lostAndFound]
@@ -28,11 +28,11 @@ final class FreshDirectory: Sendable {
     }
 
     /// Cancels the cleanup; called when the node starts.
-    func keep() { hasLived.store(true, ordering: .sequentiallyConsistent) }
+    func keep() { hasRun.store(true, ordering: .sequentiallyConsistent) }
 
     /// Removes what the daemon created, unless `keep` was called.
     func removeUnlessKept() {
-        guard !hasLived.load(ordering: .sequentiallyConsistent) else { return }
+        guard !hasRun.load(ordering: .sequentiallyConsistent) else { return }
         for name in FreshDirectory.names(in: path) ?? []
         where DataDirectory.isOurs(name) && name != "lock" && name != FreshDirectory.lostAndFound {
             try? FileManager.default.removeItem(atPath: "\(path)/\(name)")

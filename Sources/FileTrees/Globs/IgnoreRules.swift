@@ -145,8 +145,8 @@ struct IgnoreRules {
         git.enter(names)
         if files.verdict(on: names, isFolder: true) == false {
             // After `/*`, `!/src` only undoes that rule; it must not send Git-ignored `src/.env`.
-            let takesBack = files.contains { $0.hasRule(excludingFolder: names) }
-            if !(takesBack && isKept) { rest = .everything }
+            let undoesRule = files.contains { $0.hasRule(excludingFolder: names) }
+            if !(undoesRule && isKept) { rest = .everything }
         } else if rest == .whatGitKeeps, !isKept {
             rest = .nothing
         }

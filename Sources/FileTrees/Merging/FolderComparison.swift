@@ -217,9 +217,9 @@ package final class FolderComparison {
     }
 
     private func wasSent(_ status: FileStatus) -> Bool {
-        var twin = movedFiles[status.inode]
-        twin?.changedNanoseconds = status.changedNanoseconds
-        return twin == status || origins.wasSent(status)
+        var movedLink = movedFiles[status.inode]
+        movedLink?.changedNanoseconds = status.changedNanoseconds
+        return movedLink == status || origins.wasSent(status)
     }
 
     private func isCovered(_ path: TreePath, isFolder: Bool) -> Bool {

@@ -94,10 +94,10 @@ package final class MergeHistory {
     /// Removes an entry that a merge wrote, unless it has changed or is a non-empty folder.
     ///
     /// - Parameters:
-    /// - path: The entry, which is forgotten in any case.
-    /// - folder: The destination of the merges.
-    /// - keeps: Whether a file moves to `options.replaced`; otherwise it is deleted.
-    /// - options: The merges' options.
+    ///   - path: The entry, which is forgotten in any case.
+    ///   - folder: The destination of the merges.
+    ///   - keeps: Whether a file moves to `options.replaced`; otherwise it is deleted.
+    ///   - options: The merges' options.
     /// - Throws: If the file could not be backed up, and so was left in place.
     package func withdraw(
         _ path: TreePath, from folder: String, keeps: Bool, _ options: MergeOptions

@@ -20,9 +20,9 @@ extension Identity {
     /// Plans a node's eviction: a cascade includes all nodes that it admitted, directly or not;
     /// otherwise the nodes that it admitted directly are spared.
     func planEviction(of node: NodeID, isCascading: Bool, time: WallTime) -> Eviction {
-        let cascade = isCascading ? ring?.letIn(by: [node], isTransitive: true) ?? [] : []
+        let cascade = isCascading ? ring?.admitted(by: [node], isTransitive: true) ?? [] : []
         let nodes = [node] + cascade.filter { !isEvicted($0) }
-        let spared = isCascading ? [] : ring?.letIn(by: nodes, isTransitive: false) ?? []
+        let spared = isCascading ? [] : ring?.admitted(by: nodes, isTransitive: false) ?? []
         return Eviction(nodes: nodes, spared: spared, author: id, time: time)
     }
 
@@ -33,7 +33,7 @@ extension Identity {
             return .unauthenticated(key, frameSizeBytesMax: Channel.frameSizeBytesMax)
         }
         let sizeBytesMax = GossipMessage.introductionSizeBytesMax
-        let (node, isRetired) = ring.speaker(under: key)
+        let (node, isRetired) = ring.keyOwner(under: key)
         if isRetired { return .retired(node, frameSizeBytesMax: sizeBytesMax) }
         return ring[node] == nil
             ? .unauthenticated(node, frameSizeBytesMax: sizeBytesMax) : .member(node)

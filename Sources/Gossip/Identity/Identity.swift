@@ -171,7 +171,7 @@ struct Identity: Sendable {
         fingerprint ^= ringChange.fingerprint
         let isEvicted = evictsSelf(ringChange, voiding: voided)
         // One atomic write, so a restart finds the node's ID after a rotation, or its eviction.
-        let owner = ringChange.renewed == id ? [MembershipRows.owner(id)] : []
+        let owner = ringChange.rotatedNode == id ? [MembershipRows.owner(id)] : []
         let eviction = isEvicted ? [MembershipRows.ownEviction(by: ringChange.mark)] : []
         emit(.persist(owner + eviction + [MembershipRows.ringChange(certificate)]))
         guard isEvicted else { return .applied(removed: (ringChange.evicted + voided).sorted()) }
@@ -206,7 +206,7 @@ struct Identity: Sendable {
         admissionsPausedUntil = .distantFuture
         var rotation = RotationStatement(
             node: id, serial: ring.serial(of: id) + 1, newKey: next.publicKey.bytes,
-            spared: ring.letIn(by: [id], isTransitive: false))
+            spared: ring.admitted(by: [id], isTransitive: false))
         rotation.signature = key.sign(rotation.statement(in: ring.cluster))
         return rotation
     }
@@ -232,7 +232,7 @@ struct Identity: Sendable {
         isRotationUnreported = false
         // An older version wrote this row after the rotation's, and may have crashed in between.
         emit(.persist([MembershipRows.owner(id)]))
-        emit(.keyRenewed(key.publicKey))
+        emit(.keyRotated(key.publicKey))
     }
 
     /// Whether this is the rotation that this node has requested; it needs no voter's signature.

@@ -183,7 +183,7 @@ struct KeyRing: Sendable {
     }
 
     /// The node that owns a key, and whether it retired it; an unknown key maps to its own ID.
-    func speaker(under key: NodeID) -> (node: NodeID, isRetired: Bool) {
+    func keyOwner(under key: NodeID) -> (node: NodeID, isRetired: Bool) {
         let node = owners[key] ?? key
         guard let history = keys[node], history.ids.contains(key) else { return (key, false) }
         return (node, history.ids.last != key)
@@ -261,7 +261,7 @@ struct KeyRing: Sendable {
     }
 
     /// The nodes that these nodes admitted, sorted; if `isTransitive`, indirectly too.
-    func letIn(by nodes: [NodeID], isTransitive: Bool) -> [NodeID] {
+    func admitted(by nodes: [NodeID], isTransitive: Bool) -> [NodeID] {
         var parents = Set(nodes)
         var found: Set<NodeID> = []
         for admission in admissions
@@ -276,7 +276,9 @@ struct KeyRing: Sendable {
 
     /// The certificates of a node's eviction and key rotations.
     func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
-        ringChanges.filter { $0.ringChange.evicted.contains(node) || $0.ringChange.renewed == node }
+        ringChanges.filter {
+            $0.ringChange.evicted.contains(node) || $0.ringChange.rotatedNode == node
+        }
     }
 
     /// Whether `isSigner` holds for one of the node's retired keys.

@@ -13,7 +13,7 @@ extension Membership {
             let certificate = identity.certify(ringChange)
         else { return }
         // Notify the affected nodes first: afterwards nothing is sent to an evicted node.
-        let affected = ringChange.evicted + [ringChange.renewed].compactMap { $0 }
+        let affected = ringChange.evicted + [ringChange.rotatedNode].compactMap { $0 }
         for node in affected where identity.key(of: node) != nil {
             send(.rumours([.ringChange(certificate)]), to: node, via: .stream, emit: emit)
         }
@@ -35,7 +35,7 @@ extension Membership {
             table.evict(node, at: now, emit: emit)
         }
         // A node announces its own new key widely, by stream, while it still signs with the old one.
-        let isOwn = ringChange.renewed == id
+        let isOwn = ringChange.rotatedNode == id
         let count = isOwn ? LocalMember.directRecipientsMax : Membership.changeFanout
         let channel: Channel = isOwn ? .stream : .datagram
         for member in table.drawOthers(count, using: &context.random) {
@@ -53,7 +53,7 @@ extension Membership {
             emit(.superseded)
         case .completed:
             SuspicionRules.signAccusationsAgain(table: &table, identity: identity)
-            emit(.keyRenewed(identity.key.publicKey))
+            emit(.keyRotated(identity.key.publicKey))
             announce(above: local.alive.incarnation, emit: emit)
         }
     }

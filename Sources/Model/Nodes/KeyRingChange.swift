@@ -36,7 +36,7 @@ package struct KeyRingChange: Hashable, Sendable {
     }
 
     /// The node whose key this change rotates, if any.
-    package var renewed: NodeID? {
+    package var rotatedNode: NodeID? {
         switch kind {
         case .eviction: nil
         case .rotation(let rotation): rotation.node

@@ -113,14 +113,14 @@ struct TaskHistory: Sendable {
         if isAwaited { awaited.insert(record.id) } else { awaited.remove(record.id) }
         // Readmit a task that was over a limit if its results arrive late, as an array's may.
         guard old != nil || isAwaited && record.spec.owningSchedule == nil else { return false }
-        let isNewlyAwaited = !isAwaited && awaitedRetention(of: record) != nil
-        let entry = entry(for: record, since: isNewlyAwaited ? now : old?.start ?? now, at: now)
+        let restartsRetention = !isAwaited && awaitedRetention(of: record) != nil
+        let entry = entry(for: record, since: restartsRetention ? now : old?.start ?? now, at: now)
         insert(entry, for: record)
         // In the other cases, the existing timer fires early enough.
-        if old.map({ isNewlyAwaited && $0.safeUntil <= now }) ?? true {
+        if old.map({ restartsRetention && $0.safeUntil <= now }) ?? true {
             timers.insert(record.id, due: entry.nextCheck(after: now))
         }
-        return isNewlyAwaited
+        return restartsRetention
     }
 
     /// Ranks a task again after its close time has changed: two leaders may each record one.

@@ -126,7 +126,7 @@ final class GossipBench {
         case .dropped(let reason): dropped[reason, default: 0] += 1
         case .duplicateRefused: originals.insert(address)
         case .refusedAsDuplicate: stopped.insert(address)
-        case .left, .ringChanged, .ownEviction, .keyRenewed, .superseded, .piggybackReceived,
+        case .left, .ringChanged, .ownEviction, .keyRotated, .superseded, .piggybackReceived,
             .olderJoinerRefused:
             break
         }

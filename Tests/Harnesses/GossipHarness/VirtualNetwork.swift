@@ -245,7 +245,7 @@ final class VirtualNetwork {
         case .left: machines[number].notes.hasLeft = true
         case .ringChanged(let ringChange): machines[number].notes.ringChanges.append(ringChange)
         case .ownEviction: machines[number].notes.isEvicted = true
-        case .keyRenewed(let key):
+        case .keyRotated(let key):
             machines[number].streamKey = key
             machines[number].notes.keysRenewed += 1
         case .superseded: machines[number].notes.isSuperseded = true

@@ -50,7 +50,7 @@ final class SignalForwarder: @unchecked Sendable {
     private static let lookSeconds = 1
 
     /// How long a newly started node may take to learn that a program runs, and on which node.
-    private static let wordMax: Duration = .seconds(3)
+    private static let propagationMax: Duration = .seconds(3)
 
     /// Interprets each Ctrl-C according to the earlier ones.
     struct Presses {
@@ -207,7 +207,7 @@ final class SignalForwarder: @unchecked Sendable {
             if view.state == .running, try await send(signal, connection) { return view.token }
             // The program may already run and print before its node has replicated that state.
             guard [.claimed, .running].contains(view.state),
-                ContinuousClock.now - begin < SignalForwarder.wordMax
+                ContinuousClock.now - begin < SignalForwarder.propagationMax
             else { break }
             try await Task.sleep(for: .milliseconds(100))
         }
@@ -317,7 +317,7 @@ final class SignalForwarder: @unchecked Sendable {
 
     /// Whether the task is queued, or its node is still preparing it.
     private func isWaiting(_ connection: Connection) async -> Bool {
-        let end = ContinuousClock.now + SignalForwarder.wordMax
+        let end = ContinuousClock.now + SignalForwarder.propagationMax
         while let state = try? await look(connection).state {
             guard state == .claimed else { return state == .queued }
             guard .now < end else { return true }

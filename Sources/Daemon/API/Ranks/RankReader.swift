@@ -83,7 +83,6 @@ struct RankReader: Sendable {
         if chunk.isCopy, !isCopyTold { frames.append(notice(LogPage.copyNotice, hasGap: nil)) }
         isCopyTold = chunk.isCopy
         if chunk.hasGap(after: start) { frames.append(notice(LogPage.gapNotice)) }
-        if isGivenUp, chunk.isCut { frames.append(notice(LogPage.doubtNotice)) }
         for run in LogPage.runs(of: entries, areTimed: query.hasTimes) {
             frames.append(LogFrame(run))
             frames[frames.count - 1].rank = rank.number
