@@ -80,7 +80,7 @@ package struct SpecView: Hashable, Sendable {
     package var software: SoftwareView?
     /// The members and limits, if the task is an array.
     package var array: ArrayView?
-    /// The tasks that must end first.
+    /// The tasks that it waits for.
     package var dependencies: [DependencyView]?
     /// On how many nodes the task runs at once.
     package var nodes: UInt32?

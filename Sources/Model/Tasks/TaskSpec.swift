@@ -66,7 +66,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var replacesInWords = false
     /// The lists of an array's `Grid`.
     package var grid: [String] = []
-    /// The tasks that must end first.
+    /// The tasks that it waits for.
     package var dependencies: [Dependency] = []
     /// The earlier arrays that this one retries, oldest first; only those with output files.
     package var retried: [RetriedArray] = []

@@ -1,6 +1,6 @@
 /// A date and time of day for people to read, in milliseconds since 1970 (UTC).
 ///
-/// Nothing is decided by it: wall clocks of nodes disagree and jump.
+/// No lease or timeout depends on it: wall clocks of nodes disagree and jump.
 public struct WallTime: Comparable, Hashable, Sendable, CustomStringConvertible {
     /// Milliseconds since 1970-01-01T00:00:00Z.
     public var milliseconds: Int64
