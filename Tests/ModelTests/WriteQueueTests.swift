@@ -12,13 +12,13 @@ import Testing
         }
     }
 
-    /// The writes that are performed next, by number; `nil` when none are.
+    /// Starts the next batch of writes and returns their ticket numbers, or `nil` if there is none.
     private func performed(_ queue: inout WriteQueue) -> [UInt64]? {
         guard case .perform(let writes)? = queue.next() else { return nil }
         return writes.map(\.ticket.value)
     }
 
-    @Test func `what comes while writes are under way goes together in the next lot`() {
+    @Test func `writes that arrive during a batch form the next batch`() {
         var queue = WriteQueue()
         submit(1...1, to: &queue)
         #expect(performed(&queue) == [1])
@@ -32,9 +32,9 @@ import Testing
         #expect(queue.next() == nil && queue.isIdle)
     }
 
-    /// Found with `simulate run --seed 212`: one part of the core was told of its failed write, and
-    /// another, whose write failed with it, wrote on before it heard of that.
-    @Test func `everything fails until the core has been told of the last refusal`() throws {
+    /// Found with `simulate run --seed 212`: two components' writes failed together, and one
+    /// component kept writing before its failure was reported.
+    @Test func `all writes fail until the last failure has been reported to the core`() throws {
         var queue = WriteQueue()
         submit(1...1, to: &queue)
         _ = performed(&queue)
@@ -47,7 +47,7 @@ import Testing
             return
         }
         #expect(answer.tickets == [ticket(2), ticket(3)])
-        // Of 1 the core has heard, of 2 and 3 not yet.
+        // The core knows that write 1 failed, but not yet that 2 and 3 did.
         queue.resume(after: first)
         submit(4...4, to: &queue)
         guard case .tell(let later)? = queue.next(), let last = later.failure else {
@@ -61,7 +61,7 @@ import Testing
         #expect(performed(&queue) == [5])
     }
 
-    @Test func `an answer to an earlier failure says nothing about a later one`() throws {
+    @Test func `acknowledging an earlier failure does not clear a later one`() throws {
         var queue = WriteQueue()
         submit(1...1, to: &queue)
         _ = performed(&queue)
@@ -78,12 +78,12 @@ import Testing
         #expect(performed(&queue) == [3])
     }
 
-    @Test func `the queue goes on once the core has heard of all of a failure`() throws {
+    @Test func `the queue resumes only after every failed write is reported`() throws {
         var queue = WriteQueue()
         submit(1...2, to: &queue)
         _ = performed(&queue)
         let answer = queue.finish("no room")
-        // What the core writes before it knows of both is refused.
+        // New writes are refused until both failures are reported.
         var steps: [String] = []
         answer.deliver(
             resume: { _ in steps.append("resume") },
@@ -91,7 +91,7 @@ import Testing
         #expect(steps == ["1 no room", "2 no room", "resume"])
     }
 
-    @Test func `a broken driver says too early that writes are on disk`() {
+    @Test func `a mutated driver reports writes as durable before the sync`() {
         var sound = WriteQueue()
         submit(1...1, to: &sound)
         _ = performed(&sound)
@@ -103,7 +103,7 @@ import Testing
         #expect(broken.finish(nil).tickets.isEmpty)
     }
 
-    @Test func `a broken driver performs what stands upon a failed write`() {
+    @Test func `a mutated driver keeps writing after a failed write`() {
         var broken = WriteQueue(mutation: .goesOnAfterFailure)
         submit(1...1, to: &broken)
         _ = performed(&broken)

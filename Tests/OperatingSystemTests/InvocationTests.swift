@@ -72,7 +72,7 @@ import Testing
         #expect(child.stop(with: SIGTERM).code == 143)
     }
 
-    @Test func `a shielded program ends only with the thread that has started it`() async throws {
+    @Test func `a program can ignore SIGINT and still die with its parent thread`() async throws {
         let child: Child = try await withCheckedThrowingContinuation { started in
             Thread.detachNewThread {
                 var program = Invocation(["/bin/sleep", "1000"])

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Raft
 
-/// The decoder and the engine behind it, fed with damage.
+/// Feeds corrupt input to the decoder and the engine.
 @Suite struct RaftCodecTests {
     private static let members = RaftMembers(
         voters: [RaftBench.id(1)], outgoingVoters: [RaftBench.id(2)], learners: [RaftBench.id(3)])
@@ -36,7 +36,7 @@ import Testing
         RaftMessage(term: 1, .leaderMissed),
     ]
 
-    @Test func `a leader's rest is bounded, and none is left out`() throws {
+    @Test func `the quiescence interval is bounded, and zero is not encoded`() throws {
         func heartbeat(_ quiescence: Duration) -> RaftMessage {
             RaftMessage(
                 term: 7,
@@ -48,7 +48,7 @@ import Testing
         #expect(try RaftMessage(decoding: longest.encoded) == longest)
         let longer = heartbeat(RaftMessage.quiescenceMax + .nanoseconds(1)).encoded
         #expect(throws: CodecError.self) { try RaftMessage(decoding: longer) }
-        // As versions without rest write it.
+        // Zero encodes as in versions without leader quiescence.
         let plain = heartbeat(.zero)
         #expect(try RaftMessage(decoding: plain.encoded) == plain)
         #expect(throws: CodecError.notCanonical) {
@@ -124,7 +124,7 @@ import Testing
         }
     }
 
-    @Test func `a chunk is as large as its bound at most`() throws {
+    @Test func `a snapshot chunk cannot exceed its size limit`() throws {
         func part(_ count: Int) -> [UInt8] {
             RaftMessage(
                 term: 1,
@@ -152,7 +152,7 @@ import Testing
         #expect(message.encoded.count < Channel.frameSizeBytesMax / 2)
     }
 
-    @Test func `a hard state of an older disk has not left`() throws {
+    @Test func `a hard state in the older format decodes without leftAtIndex`() throws {
         var old = RaftHardState(term: 3, vote: RaftBench.id(1))
         let bytes = old.encoded
         #expect(try RaftHardState(decoding: bytes.dropLast()) == old)

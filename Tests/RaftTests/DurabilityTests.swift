@@ -3,7 +3,7 @@ import Testing
 
 @testable import Raft
 
-/// What waits for the disk, and what must not.
+/// Which Raft actions wait for a durable write, and which must not.
 @Suite struct DurabilityTests {
     private func led(_ count: Int) -> RaftBench {
         let bench = RaftBench(seed: 3)
@@ -13,7 +13,7 @@ import Testing
         return bench
     }
 
-    @Test func `a sole voter leads once its vote is on disk, and tells a learner nothing before`() {
+    @Test func `a sole voter neither leads nor contacts a learner until its vote is on disk`() {
         let bench = led(1)
         bench.start(2)
         bench.step(1, .proposeMembers(voters: [RaftBench.id(1), RaftBench.id(2)]))

@@ -4,11 +4,11 @@ import Testing
 
 @testable import Raft
 
-/// Nothing that a peer says may trap, or make an engine believe what can't be.
+/// No message from a peer may crash an engine or put it in an impossible state.
 @Suite struct HostilePeerTests {
     private static let extremes: [UInt64] = [0, 1, 2, 3, .max / 2, .max / 2 + 1, .max]
 
-    /// A founded node hears these in each role, time-outs in between.
+    /// Delivers the messages to a bootstrapped follower and leader, with timeouts in between.
     static func suffer(_ messages: [RaftMessage]) {
         for role in [RaftEngine.Role.follower, .leader] {
             let bench = RaftBench(seed: 6)
@@ -30,7 +30,7 @@ import Testing
                 bench.step(1, .propose([1], context: 4))
                 bench.tick(1)
             }
-            // Whatever came, the node can start again from what it wrote.
+            // After any input, the node must be able to restart from its disk.
             bench.crash(1)
             bench.start(1)
             bench.tick(1)
@@ -67,7 +67,7 @@ import Testing
         ]
     }
 
-    @Test func `the last terms of the range are no terms`() {
+    @Test func `terms above termMax are ignored, and never reached`() {
         let bench = RaftBench(seed: 1)
         bench.bootstrap([1, 2, 3])
         bench.step(
@@ -87,7 +87,7 @@ import Testing
         #expect(bench.engines[1]?.term == RaftEngine.termMax)
     }
 
-    @Test func `entries whose terms fall, or exceed the leader's, are not taken`() {
+    @Test func `entries whose terms decrease, or exceed the leader's, are rejected`() {
         for terms in [[3, 2], [2, 4], [1, 0]] as [[UInt64]] {
             let bench = RaftBench(seed: 1)
             bench.bootstrap([1, 2, 3])
@@ -104,7 +104,7 @@ import Testing
         }
     }
 
-    @Test func `a snapshot of a term that the leader has not reached is not taken`() {
+    @Test func `a snapshot from a term after the leader's is rejected`() {
         let bench = RaftBench(seed: 1)
         bench.bootstrap([1, 2, 3])
         let voters = RaftMembers(voters: [RaftBench.id(1)])
@@ -131,8 +131,8 @@ import Testing
         #expect(bench.engines[2]?.role == .candidate)
     }
 
-    /// Until then it leads, and may have the only complete log.
-    @Test func `who loses its part in the log has it until that is committed`() {
+    /// Until then the removed node leads, and may have the only complete log.
+    @Test func `a removed member stays named until its removal is committed`() {
         let bench = RaftBench(seed: 1)
         bench.bootstrap([1, 2, 3])
         let voters = [2, 3].map(RaftBench.id)

@@ -5,11 +5,11 @@ import Testing
 
 /// Known bugs, put back one at a time: each is caught by the transcript of the rule that it breaks.
 @Suite struct MutantTests {
-    /// How a transcript notices.
+    /// How a mutation shows up in a transcript.
     enum Trace {
         /// A property of the paper's figure 3, or of what must be on disk, is violated.
         case violation
-        /// It plays otherwise than it is written: what is lost is progress, or peace.
+        /// The output differs from the transcript: progress or stability is lost, but not safety.
         case otherwise
     }
 
@@ -44,9 +44,9 @@ import Testing
     @Test(arguments: RaftMutation.allCases)
     func `each known bug is caught`(mutation: RaftMutation) throws {
         switch mutation {
-        // Identical snapshots of two leaders would hide it from a transcript.
+        // A transcript would miss this bug, since two leaders' snapshots are identical there.
         case .mixesSnapshots: #expect(SnapshotTests.mixesParts(mutation: mutation))
-        // Of a leader as this one is, no append arrives before a stale tail that it leaves there.
+        // Not in a transcript: our leader never sends an append that leaves a stale log tail.
         case .answersLastIndex: #expect(MutantTests.heard(mutation).acknowledged == 4)
         case .commitsUnchecked: #expect(MutantTests.heard(mutation).committed == 4)
         default: try playTranscript(with: mutation)
@@ -59,7 +59,7 @@ import Testing
         #expect(committed == 2)
     }
 
-    /// What a node makes of a leader that has committed 4, and shows that they agree up to 2.
+    /// A node's response if its log matches up to index 2 and the leader has committed 4.
     private static func heard(
         _ mutation: RaftMutation?
     ) -> (acknowledged: UInt64?, committed: UInt64?) {

@@ -22,7 +22,7 @@ import Testing
     }
 
     @Test(arguments: [RaftEngine.Role.follower, .candidate, .leader])
-    func `5.1: whoever sees a newer term becomes a follower in it`(role: RaftEngine.Role) {
+    func `5.1: a node that sees a newer term becomes a follower in it`(role: RaftEngine.Role) {
         let bench = RaftBench(seed: 2)
         bench.bootstrap([1, 2, 3])
         if role != .follower { bench.tick(1) }
@@ -34,7 +34,7 @@ import Testing
         #expect(bench.disks[1]?.hardState == RaftHardState(term: 7, vote: nil))
     }
 
-    @Test func `5.1: what an older term says is refused`() {
+    @Test func `5.1: messages from an older term are refused`() {
         let bench = led()
         bench.step(2, reply(9))
         bench.wires = []
@@ -110,14 +110,14 @@ import Testing
         #expect(bench.violations.isEmpty)
     }
 
-    @Test func `5.6: leaders beat well within a time-out`() {
+    @Test func `5.6: leaders send heartbeats well within a timeout`() {
         for profile in TimingProfile.allCases {
             let configuration = RaftConfiguration(profile: profile)
             #expect(configuration.heartbeatInterval * 3 <= configuration.electionTimeout)
         }
     }
 
-    @Test func `6: a newcomer never campaigns before it has a vote`() {
+    @Test func `6: a joiner never campaigns before it is a voter`() {
         let bench = led()
         bench.start(4)
         #expect(bench.engines[4]?.nextDeadline == nil)
@@ -139,7 +139,7 @@ import Testing
         bench.now = bench.now + .seconds(10)
         bench.tick(2)
         bench.exchange([2, 3])
-        // Both majorities are needed: 2 of (1, 2) is missing one.
+        // Both majorities are needed, and node 2 alone is no majority of (1, 2).
         #expect(bench.engines[2]?.role != .leader)
         bench.start(1)
         for _ in 0..<3 where bench.engines[2]?.role != .leader {

@@ -2,7 +2,7 @@ import Model
 
 @testable import Raft
 
-/// Several engines with disks and wires that a test controls message by message.
+/// Several Raft engines with virtual disks and a network that a test steps message by message.
 final class RaftBench {
     struct Wire {
         var from: Int
@@ -17,13 +17,13 @@ final class RaftBench {
     var wires: [Wire] = []
     var now = Instant(nanoseconds: 1)
     var random: SeededGenerator
-    /// How many voters a given disk names.
+    /// The number of voters in a log that `give` creates.
     var givenVoters = 3
     /// Nodes whose writes stay under way until a test completes them.
     var slowDisks: Set<Int> = []
     private(set) var checker = RaftChecker()
     private(set) var reads: [(node: Int, context: UInt64, index: UInt64)] = []
-    /// What the engines answered, for people.
+    /// The engines' replies, as readable text.
     private(set) var notices: [String] = []
 
     var violations: [String] { checker.violations }
@@ -31,14 +31,14 @@ final class RaftBench {
     init(seed: UInt64, mutation: RaftMutation? = nil) {
         random = SeededGenerator(seed: seed)
         configuration.mutation = mutation
-        // Schedules in which nobody rests are easier to read; others say so.
+        // Quiescence is off by default, which makes schedules easier to read.
         configuration.quiescenceInterval = .zero
     }
 
     static func id(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64(number))) }
     static func number(_ id: NodeID) -> Int { Int(truncatingIfNeeded: id.value.low) }
 
-    /// Makes nodes that all know the first log entry: the voters.
+    /// Starts and bootstraps the nodes, with all of them as voters.
     func bootstrap(_ numbers: [Int]) {
         for number in numbers { start(number) }
         let voters = numbers.map(RaftBench.id)
@@ -80,7 +80,7 @@ final class RaftBench {
     }
 
     func step(_ number: Int, _ event: RaftEvent) {
-        // One owner: else every event would copy the whole log.
+        // Take sole ownership of the engine, or every event would copy the whole log.
         guard var engine = engines.removeValue(forKey: number) else { return }
         if case .readIndex(let context, _) = event { checker.asked(context) }
         var effects: [RaftEffect] = []
@@ -117,7 +117,7 @@ final class RaftBench {
         }
     }
 
-    /// What each node believes, for people.
+    /// Each node's state, as readable text.
     var states: String {
         engines.sorted { $0.key < $1.key }.map { number, engine in
             "\(number) \(engine.role) term \(engine.term) log \(engine.firstIndex)..."
@@ -153,14 +153,14 @@ final class RaftBench {
         checker.fail("messages go to and fro without end")
     }
 
-    /// Lets time pass until the node's deadline, and tells it.
+    /// Advances the clock to the node's deadline, and fires it.
     func tick(_ number: Int) {
         guard let due = engines[number]?.nextDeadline else { return }
         now = max(now, due)
         step(number, .deadlineReached)
     }
 
-    /// Lets the application's state at `index` stand for the entries up to there.
+    /// Replaces the log entries up to `index` with a snapshot.
     func compact(_ number: Int, upTo index: UInt64, sizeBytes: Int) {
         guard let state = checker.states[index] else { return }
         step(

@@ -2,10 +2,9 @@ import Model
 
 @testable import Raft
 
-/// What must hold whatever the schedule, checked after each step and at each effect.
+/// Raft's invariants, checked after each step and at each effect.
 ///
-/// Source: the properties of the paper's figure 3, and what must be on which disk before a message
-/// that says so leaves.
+/// They are those of the paper's figure 3, and that state is on disk before it is sent.
 struct RaftChecker {
     private struct Place: Hashable {
         var index: UInt64
@@ -17,12 +16,12 @@ struct RaftChecker {
         var term: UInt64
     }
 
-    /// What one life of a node has done so far.
+    /// The state of one process instance of a node.
     private struct Instance {
         var commitIndex: UInt64
         var appliedIndex: UInt64
         var state: UInt64
-        /// The members in force after the last step: those that decided what this one commits.
+        /// The membership after the previous step, which decides what the current step commits.
         var members: RaftMembers
     }
 
@@ -42,7 +41,7 @@ struct RaftChecker {
         violations.append(violation)
     }
 
-    // MARK: Lives
+    // MARK: Instances
 
     mutating func started(_ number: Int, from image: RaftImage, members: RaftMembers) {
         let index = image.snapshot.index
@@ -107,7 +106,7 @@ struct RaftChecker {
         }
     }
 
-    /// What a leader commits is on the disks of a majority.
+    /// Checks that the leader's committed entry is on the disks of a majority.
     private mutating func checkDurable(
         _ number: Int, _ engine: RaftEngine, _ members: RaftMembers, _ disks: [Int: RaftDisk]
     ) {
@@ -125,7 +124,7 @@ struct RaftChecker {
 
     // MARK: Effects
 
-    /// What a message says must already be on its sender's disk.
+    /// Checks that the state which a message reports is already on its sender's disk.
     mutating func sent(_ message: RaftMessage, by number: Int, to peer: NodeID, disk: RaftDisk) {
         let durable = disk.hardState
         switch message.content {
@@ -183,7 +182,7 @@ struct RaftChecker {
         instances[number] = instance
     }
 
-    /// The state machine's safety: all have the same state at the same place of the log.
+    /// State machine safety: all nodes have the same state at the same log index.
     private mutating func pass(_ index: UInt64, _ instance: inout Instance, _ number: Int) {
         while instance.appliedIndex < index {
             instance.appliedIndex += 1
@@ -209,7 +208,7 @@ struct RaftChecker {
         askedReads[context] = commitMax
     }
 
-    /// A read sees everything that was committed when it was asked for.
+    /// Checks that a read sees everything that was committed when it was requested.
     mutating func answered(_ context: UInt64, at index: UInt64) {
         if let known = askedReads[context], index < known {
             fail("read \(context) is answered at \(index), and \(known) was committed before it")

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Raft
 
-/// Each test damages a member's memory as a bug would, in a process of its own.
+/// Each test corrupts a member's memory as a bug would, in a separate process.
 @Suite struct RaftInvariantTests {
     /// A sole voter that has committed its first two entries.
     private static func leader() -> RaftEngine {

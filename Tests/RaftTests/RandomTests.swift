@@ -5,14 +5,14 @@ import Testing
 
 @testable import Raft
 
-/// Random schedules: loss, doubling, reordering, crashes, slow disks, cuts, changes of members,
-/// snapshots in parts, transfers.
+/// Random schedules: message loss, duplication and reordering, crashes, slow disks, partitions,
+/// membership changes, chunked snapshots and leadership transfers.
 @Suite struct RandomTests {
     /// How many schedules are played; `MAGPIE_RAFT_SEEDS=20000` for a long run.
     static let seeds =
         ProcessInfo.processInfo.environment["MAGPIE_RAFT_SEEDS"].flatMap { Int($0) } ?? 120
 
-    /// Seeds that found something: there, that the one who was removed is needed as a candidate.
+    /// Regression seeds, in which a removed voter is needed as a candidate.
     static let found = [530, 575, 882, 1_332]
 
     @Test(.slow, arguments: Array(0..<seeds) + found.filter { $0 >= seeds })
@@ -108,13 +108,13 @@ struct RandomSchedule {
             let target = RaftBench.id(1 + Int(bench.random.next() % 5))
             bench.step(number, .transferLeadership(target))
         case 191..<192:
-            // Now and then two groups that do not hear each other; mostly none.
+            // Occasionally partition the nodes into two groups.
             let isHealed = bench.random.next() % 2 == 0
             cut = isHealed ? [] : Set((1...5).filter { _ in bench.random.next() % 3 == 0 })
         default:
             let isQuiescent = bench.configuration.quiescenceInterval > .zero
             if isQuiescent, draw == 199 { bench.step(number, .doubtLeader) }
-            // Whoever believes that it leads is asked: of two, one is wrong.
+            // Send the read to every node in the leader role: one may be a stale leader.
             for number in 1...5 where bench.engines[number]?.role == .leader {
                 proposals += 1
                 let patience: Duration = isQuiescent && draw > 195 ? .milliseconds(300) : .zero
@@ -123,7 +123,7 @@ struct RandomSchedule {
         }
     }
 
-    /// Mostly the node whose deadline comes first; now and then one whose clock is ahead.
+    /// Fires a deadline: usually the earliest, sometimes that of a node whose clock is ahead.
     private mutating func tick(_ number: Int) {
         let due = (1...5).compactMap { number in
             bench.engines[number]?.nextDeadline.map { (number, $0) }

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Raft
 
-/// Disks that come back as they were before: Raft does not promise anything then, but goes on.
+/// Disks rolled back to an earlier state: Raft guarantees nothing then, but must keep running.
 @Suite struct RollbackTests {
-    @Test func `a follower gets again what its disk has forgotten, from the same leader`() {
+    @Test func `the same leader resends the entries that a follower's disk lost`() {
         let bench = RaftBench(seed: 1)
         bench.bootstrap([1, 2, 3])
         bench.tick(1)
@@ -22,7 +22,7 @@ import Testing
         bench.exchange([1, 2, 3])
         #expect(bench.engines[1]?.role == .leader)
         #expect(bench.engines[3]?.lastIndex == last + 1)
-        // It counts again: the other follower is not needed.
+        // Node 3 counts toward the quorum again: node 2 is not needed.
         bench.step(1, .propose([1], context: 1))
         bench.exchange([1, 3])
         #expect(bench.engines[1]?.commitIndex == last + 2)

@@ -16,7 +16,7 @@ import Testing
             3, .received(RaftMessage(term: term, content), from: RaftBench.id(leader)))
     }
 
-    /// Whether the second part of another leader's snapshot completes the first one's.
+    /// Whether a follower joins chunks of two different leaders' snapshots.
     static func mixesParts(mutation: RaftMutation?) -> Bool {
         let bench = RaftBench(seed: 1, mutation: mutation)
         bench.bootstrap([1, 2, 3])
@@ -29,7 +29,7 @@ import Testing
         #expect(!SnapshotTests.mixesParts(mutation: nil))
     }
 
-    @Test func `a snapshot is as large as its bound at most`() {
+    @Test func `a snapshot cannot exceed its size limit`() {
         let bench = RaftBench(seed: 1)
         bench.bootstrap([1, 2, 3])
         let max = UInt64(RaftSnapshot.payloadSizeBytesMax)
@@ -37,7 +37,7 @@ import Testing
         #expect(bench.engines[3]?.incomingSnapshot == nil)
         SnapshotTests.part(bench, term: 1, from: 1, offset: 0, [1], total: max)
         #expect(bench.engines[3]?.incomingSnapshot?.payload.count == 1)
-        // More than was announced is not kept.
+        // Bytes beyond the announced size are dropped.
         SnapshotTests.part(bench, term: 1, from: 1, offset: 0, [1], total: 3)
         SnapshotTests.part(bench, term: 1, from: 1, offset: 1, [2, 3, 4], total: 3)
         #expect(bench.engines[3]?.incomingSnapshot?.payload == [1])
@@ -64,7 +64,7 @@ import Testing
         for _ in 0..<4 { bench.step(1, .propose([1], context: 1)) }
         #expect(bench.engines[1]?.lastIndex == 5)
         #expect(bench.notices == ["the proposal is dropped"])
-        // Committed, they make room.
+        // Committing the entries makes room for new proposals.
         bench.exchange([1, 2, 3])
         bench.step(1, .propose([1], context: 1))
         #expect(bench.engines[1]?.lastIndex == 6)
@@ -86,7 +86,7 @@ import Testing
         #expect(bench.engines[1]?.lastIndex == 8)
     }
 
-    @Test func `a log knows the size of what stands behind any entry`() {
+    @Test func `a log knows the total size of the entries after any index`() {
         var generator = SeededGenerator(seed: 11)
         var log = RaftLog(snapshot: RaftSnapshot.none, entries: [])
         for _ in 0..<2_000 {

@@ -2,9 +2,9 @@ import Model
 
 @testable import Raft
 
-/// Plays a transcript: lines of commands, each with what it changed below, until an empty line.
+/// Plays a transcript: each command is followed by the changes it causes and an empty line.
 ///
-/// Only nodes whose line changed are shown. Nodes are numbers; `perform…` has the commands.
+/// Only nodes whose state changed are shown. Nodes are numbers; `perform…` has the commands.
 final class Transcript {
     struct Unknown: Error, CustomStringConvertible {
         let description: String
@@ -93,7 +93,7 @@ final class Transcript {
             silence(numbers[0])
             bench.exchange(Set(numbers))
         case "elect":
-            // What the winner sends then waits.
+            // Deliver only votes, so the winner's appends stay queued.
             for _ in 0..<3 where bench.engines[numbers[0]]?.role != .leader {
                 silence(numbers[0])
                 bench.exchange(Set(numbers)) { $0.message.content.isVote }
@@ -105,7 +105,7 @@ final class Transcript {
         return true
     }
 
-    /// Nobody has heard from a leader for long, and this node campaigns.
+    /// Skips 10 seconds and drops all messages in flight, so that this node campaigns.
     private func silence(_ number: Int) {
         bench.now = bench.now + .seconds(10)
         bench.wires = []
@@ -185,8 +185,8 @@ final class Transcript {
         }
     }
 
-    /// When a leader speaks again; when a follower asks for votes is drawn anew each time, so that only
-    /// the shortest time is told.
+    /// Shows the time until a leader's next heartbeat, or the minimum until a follower campaigns
+    /// (the actual election timeout is random).
     private func deadline(_ number: Int) -> [String] {
         guard let engine = bench.engines[number] else { return ["  \(number) down"] }
         if engine.role == .leader {

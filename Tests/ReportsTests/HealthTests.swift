@@ -12,7 +12,6 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What a node says about its cluster in each situation.
 @Suite struct HealthTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let testDescription: String

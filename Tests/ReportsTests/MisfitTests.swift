@@ -12,9 +12,9 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Nodes for which somebody has mistaken an option.
+/// Warnings about misconfigured nodes.
 @Suite struct MisfitTests {
-    @Test func `two nodes of one name both say so, once`() throws {
+    @Test func `two nodes with the same name both warn, once`() throws {
         var pair = try JoiningPair.working { $1.name = "same" }
         pair.run(for: .seconds(60))
         let ids = pair.nodes.map { "\($0.id)" }
@@ -25,8 +25,8 @@ import Testing
         }
     }
 
-    /// The disk was lost, and the node has joined anew: others still take its former life for alive.
-    @Test func `a namesake that does not speak may be a former life, and nothing is said`() throws {
+    /// A node lost its disk and rejoined, and its old identity is still listed as alive.
+    @Test func `a silent node with the same name may be a former identity, so no warning`() throws {
         var rig = try NodeRig()
         var former = try #require(rig.node.membership.member(rig.node.id))
         former.id = NodeID(Wide128(high: 1, low: 2))
@@ -35,7 +35,7 @@ import Testing
         #expect(rig.warnings.isEmpty)
     }
 
-    @Test func `two nodes with other time-outs both say so, once`() throws {
+    @Test func `two nodes with different timeout profiles both warn, once`() throws {
         var pair = try JoiningPair.working { $1.profile = $0 == 0 ? .lan : .local }
         pair.run(for: .seconds(60))
         let names = ["local", "lan"]
@@ -47,7 +47,7 @@ import Testing
     }
 
     @Test(arguments: [2, 3])
-    func `a cluster that will soon admit nobody any more says so, once`(bound: Int) throws {
+    func `a cluster near its admission limit warns once`(bound: Int) throws {
         var pair = try JoiningPair.working { $1.admittedWarned = bound }
         pair.run(for: .seconds(60))
         for index in 0...1 {
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test func `nodes with the same time-outs say nothing`() throws {
+    @Test func `nodes with the same timeout profile do not warn`() throws {
         let pair = try JoiningPair.working { $1.profile = .local }
         #expect(pair.warnings.values.joined().allSatisfy { !$0.contains("--profile") })
     }

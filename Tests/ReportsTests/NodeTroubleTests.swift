@@ -12,13 +12,13 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Every node gives the cluster's answer, whichever node has the trouble.
+/// Every node reports the same problem, whichever node has it.
 @Suite struct NodeTroubleTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let code: ClusterHealth.Finding.Code
         var accepting = 2
-        /// Brings the trouble upon node 2.
+        /// Causes the problem on node 2.
         let begin: @Sendable (FileCluster) -> Void
         var end: @Sendable (FileCluster) -> Void = { _ in }
     }
@@ -80,7 +80,7 @@ import Testing
         for index in 0..<3 { #expect(try cluster.health(at: index).findings == []) }
     }
 
-    @Test func `peers hear of a node that gets no lease`() throws {
+    @Test func `peers learn of a node that gets no lease`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         cluster.loses = { _, receiver, packet in receiver == 2 && packet.hasPrefix("lock") }
         cluster.report(for: 24)
@@ -157,7 +157,7 @@ import Testing
     // MARK: Restored backups
 
     @Test(arguments: [(3, [0]), (3, [0, 1, 2]), (4, [3])])
-    func `what is left of a cluster is told to recover, and never to give up its data`(
+    func `surviving nodes are advised to recover, never to discard their data`(
         count: Int, restored: [Int]
     ) throws {
         let cluster = try FileCluster(count)

@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Every node knows why no node takes a task, and what would help.
+/// Every node can report why no node claims a task, and what would help.
 @Suite struct ObstacleTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let reason: String
@@ -108,7 +108,7 @@ import Testing
         #expect(cluster.starts.map(\.node) == [2])
     }
 
-    @Test func `all reasons of all nodes are given, and the nearest remedy first`() throws {
+    @Test func `every node's reasons are listed, with the easiest remedy first`() throws {
         let cluster = try FileCluster(4) { index, configuration in
             configuration.takesTasks = index != 0
             configuration.allowsHostNetwork = index >= 2
@@ -150,7 +150,7 @@ import Testing
     }
 
     @Test(arguments: ["/", "/srv", "/srv/", "/srv/a", "/sr", "/srv/a/b/c", "/größe"])
-    func `peers judge a path as its node does`(directory: String) throws {
+    func `peers and the node itself agree on which paths it allows`(directory: String) throws {
         var configuration = NodeConfiguration(
             name: "a", advertise: PeerAddress(ip: [127, 0, 0, 1], port: 1), capacity: .zero)
         configuration.volumesAllowed = [directory]

@@ -5,7 +5,7 @@ import Testing
 @testable import Cluster
 @testable import Reports
 
-/// What `health` says of options, as peers read them from each node's metadata.
+/// How `health` compares the options that nodes advertise in their metadata.
 @Suite struct OptionComparisonTests {
     private func node(
         _ name: String, _ values: [NodeOptions.Name: String] = [:],
@@ -67,7 +67,7 @@ import Testing
         #expect(messages(first, try node("b", [.rootfs: full + "2"])).count == 1)
     }
 
-    @Test func `options never take the room of what scheduling needs`() throws {
+    @Test func `options never displace scheduling data from the metadata`() throws {
         let value = String(repeating: "v", count: NodeOptions.valueSizeBytesMax)
         var outcomes: Set<Bool> = []
         for size in 150...250 {

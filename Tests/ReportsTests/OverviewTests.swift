@@ -159,7 +159,7 @@ import Testing
         same(states?.counts(in: 2..<14, cellSize: 5), wanted)
     }
 
-    @Test func `peers are asked only while a client asks, and silent ones are unknown`() throws {
+    @Test func `peers are polled only while a client asks, and silent ones are unknown`() throws {
         let cluster = try FileCluster(4, older: [3], isReadable: true)
         let ids = try (0..<4).map { try cluster.node($0) { $0.id } }
         var (packets, isCut) = (0, false)

@@ -76,7 +76,7 @@ import Testing
         task.restart = .always
         let id = submit(task, as: 1, to: &rig)
         rig.hear(row(.failed, 100, 110, cpu: 8), of: id)
-        // Its node was lost; the next attempt was claimed at 230, and started much later.
+        // The first attempt's node was lost; the next was claimed at 230, and started much later.
         rig.hear(row(.running, 200, nil, number: 2), of: id)
         var last = row(.running, 900, nil, number: 3)
         last.claimed = Self.time(230)

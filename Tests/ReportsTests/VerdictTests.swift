@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What is said of a task that does not run, or whose node is gone.
+/// The reasons reported for a task that does not run, or whose node is gone.
 @Suite struct VerdictTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 21))
 
@@ -33,7 +33,7 @@ import Testing
         var restart = RestartPolicy.onNodeLoss
         var onPartition = PartitionPolicy.rerun
         var state: TaskState
-        /// What it waits for, once the lock has done what it does by itself.
+        /// The reported wait, after the lock's automatic recovery has finished.
         var waitsFor: String?
         var testDescription: String { "\(restart) \(onPartition)" }
     }
@@ -75,11 +75,11 @@ import Testing
         #expect(verdicts(of: 0, in: pair)["node1"] == verdict)
     }
 
-    // MARK: What is known
+    // MARK: Disk, memory and quorum
 
-    @Test func `a node that is asked knows its disk, and what others report`() throws {
+    @Test func `a node reports its own full disk, and its peers' memory pressure`() throws {
         var pair = try JoiningPair.working()
-        // Nobody takes it, but a full disk would not even take it in.
+        // Keep the task queued by lack of memory: a full disk would refuse the submission.
         var pressure = MachinePressure(memoryAvailableBytes: 0, isDiskFull: false)
         for index in 0...1 { pair.tell(index, .pressure(pressure)) }
         for index in 0...1 { pair.tell(index, .housekeeping) }
@@ -99,7 +99,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [[], ["at=there"]] as [[String]])
-    func `without a majority of voters that is said first`(constraints: [String]) throws {
+    func `a lost quorum is reported before other reasons`(constraints: [String]) throws {
         var pair = try JoiningPair.working { $1.profile = .local }
         pair.lose(0)
         pair.run(for: .seconds(60))
@@ -120,7 +120,7 @@ import Testing
     struct Wish: Sendable, CustomTestStringConvertible {
         var name: String
         var ask: @Sendable (inout TaskSpec) -> Void
-        /// What is said of it, if anything.
+        /// Text that the reported obstacle must contain, or `nil` if there is none.
         var words: String?
         var testDescription: String { name }
     }
@@ -138,7 +138,7 @@ import Testing
             ask: { $0.volumes = [VolumeMount(source: "/v", target: "/v", isReadOnly: false)] },
             words: ", like 1 more, does not allow the volume /v"),
     ])
-    func `a task that no node can run is taken in, and that is said`(row: Wish) throws {
+    func `a task that no node can run is accepted, and the obstacle is reported`(row: Wish) throws {
         var pair = try JoiningPair.working()
         var spec = TaskSpec(command: ["true"])
         row.ask(&spec)

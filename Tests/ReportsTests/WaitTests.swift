@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Every way of waiting has one reason, which all nodes give for a task, its status and its verdicts.
+/// For each kind of wait, all nodes give the same reason in the task, its status and its verdicts.
 @Suite struct WaitTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var kind: WaitReason.Kind

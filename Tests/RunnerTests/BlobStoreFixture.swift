@@ -69,7 +69,7 @@ final class BlobStoreFixture: Sendable {
 
     func advance(by time: Duration) { state.now.add(time.nanoseconds, ordering: .relaxed) }
 
-    /// Waits for the background work so far, and for that which it has queued.
+    /// Waits for pending background work, and for any work that this queues in turn.
     func settle() async {
         for _ in 1...2 { await store.sweeper.queue.run {} }
     }

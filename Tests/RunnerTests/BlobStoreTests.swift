@@ -8,7 +8,7 @@ import TreeFixtures
 @testable import Runner
 @testable import Stores
 
-/// What a blob store accepts, keeps across a restart, and does about damage.
+/// What a blob store accepts, what it keeps across a restart, and how it handles corruption.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobStoreTests {
     private let folder: TemporaryFolder
 
@@ -81,7 +81,7 @@ import TreeFixtures
     }
 
     @Test(arguments: [true, false])
-    func `a damaged or deleted blob loses the trees that name it, until it comes again`(
+    func `trees with a corrupt or deleted blob are lost until it is uploaded again`(
         isDeleted: Bool
     ) async throws {
         let content = try SampleTree.random(100_000)
@@ -89,7 +89,7 @@ import TreeFixtures
         let other = try SampleTree()
         let fixture = try await BlobStoreFixture(in: folder.path)
         for sample in [one, sharing, other] { try await fixture.storeOutputs(sample) }
-        // A blob that a tree does not name says nothing about that tree.
+        // Failing to read a blob that is not in a tree must not mark that tree as lost.
         _ = try? await fixture.store.get(BlobDigest(of: [1]), of: other.digest)
 
         let path = "\(folder.path)/blobs/sha256/\(one.dataBlobs[0].hex)"
@@ -104,14 +104,14 @@ import TreeFixtures
         for case .damaged(let tree) in restarted.events { damaged[tree.digest] = tree }
         #expect(Set(damaged.keys) == [one.digest, sharing.digest])
         try await restarted.upload(one)
-        // The core has asked for these before the first one was whole again.
+        // A stale drop, requested before the first tree was repaired.
         restarted.store.drop(Array(damaged.values))
         #expect(await restarted.isWhole(one))
         #expect(
             await restarted.blobs(in: "sha256") == Set(one.blobs.digests + other.blobs.digests))
     }
 
-    @Test func `a new result does not rest on a damaged blob`() async throws {
+    @Test func `a new result does not reuse a corrupt blob`() async throws {
         let content = try SampleTree.random(100_000)
         let (old, new) = (try SampleTree(["a": content]), try SampleTree(["b": content]))
         let fixture = try await BlobStoreFixture(in: folder.path)
@@ -127,7 +127,7 @@ import TreeFixtures
         let alone = await blobFailure { try await fixture.upload(tooLarge) }
         #expect(alone?.code == .noSpace && alone?.description.contains("--files-max") == true)
 
-        // Going over is normal: the core drops trees afterwards.
+        // Exceeding the budget is normal: the core drops trees afterwards.
         let samples = try (1...3).map { _ in try SampleTree(sizeBytes: 900_000) }
         let first = try await fixture.upload(samples[0])
         try await fixture.upload(samples[1])

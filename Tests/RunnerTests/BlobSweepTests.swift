@@ -8,7 +8,6 @@ import TreeFixtures
 @testable import Runner
 @testable import Stores
 
-/// Which blobs a store removes, and when.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobSweepTests {
     private let folder: TemporaryFolder
     private let fixture: BlobStoreFixture
@@ -47,7 +46,7 @@ import TreeFixtures
         for sample in samples { records.append(try await fixture.storeOutputs(sample)) }
         store.drop([records[0]])
         await fixture.settle()
-        // Reading this one would report it as lost.
+        // Corrupt this manifest, so that any read of it would report the tree as lost.
         try Files.write([0], to: "\(folder.path)/blobs/sha256/\(samples[2].digest.hex)")
         store.drop([records[1]])
         #expect(await fixture.lost().isEmpty)
@@ -73,7 +72,7 @@ import TreeFixtures
         fixture.advance(by: .seconds(3_000))
         #expect(await store.missing(stored.blobs.digests + staged.dataBlobs).isEmpty)
         store.drop([record])
-        // They do not count, or the core would drop further trees for them.
+        // Such blobs do not count as used, or the core would drop more trees to make room.
         #expect(await fixture.usedBytes() == 0)
 
         fixture.advance(by: .seconds(3_000))
@@ -86,7 +85,7 @@ import TreeFixtures
         #expect(await fixture.blobs(in: "incoming").isEmpty)
     }
 
-    @Test func `an interrupted upload makes room for one that is under way`() async throws {
+    @Test func `an abandoned upload is evicted to make room for an active one`() async throws {
         let small = try TemporaryFolder()
         let fixture = try await BlobStoreFixture(in: small.path, budgetBytes: 1 << 20)
         let samples = try (1...3).map { _ in try SampleTree(sizeBytes: 900_000) }

@@ -9,11 +9,11 @@ import Testing
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlockingQueueTests {
     private final class Claim: Sendable {}
 
-    @Test func `what a body held is free again when its result is there`() async throws {
+    @Test func `a closure's captures are released before its result is returned`() async throws {
         let queue = BlockingQueue(width: 2)
         let countKept = try await awaitUncancelable {
             var countKept = 0
-            // One in a hundred was still held when the closure lived as long as its thread pleased.
+            // When the worker thread released the closure, one capture in a hundred leaked.
             for _ in 0..<10_000 {
                 weak var held: Claim?
                 do {
@@ -28,7 +28,7 @@ import Testing
         #expect(countKept == 0)
     }
 
-    @Test func `no more than its width runs at a time, and all of it runs`() async throws {
+    @Test func `the queue runs every job, and at most its width at a time`() async throws {
         let queue = BlockingQueue(width: 3)
         let (began, gate) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
         let counts = Mutex((running: 0, most: 0, done: 0))

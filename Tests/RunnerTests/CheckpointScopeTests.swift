@@ -132,7 +132,7 @@ struct CheckpointScopeTests {
             defer { close(notices) }
             let input = (work.inputLayers.first ?? work.root) + "/data/old/c"
             try #require(inotify_add_watch(notices, input, UInt32(IN_OPEN)) >= 0)
-            // A rank takes what its filter sees for the content of its checkpoint.
+            // A rank treats every path that its filter sees as part of its checkpoint.
             let tree = try first.tree { path, _ in
                 #expect("\(path)" != "untouched")
                 return .include
@@ -158,7 +158,7 @@ struct CheckpointScopeTests {
     }
 
     @Test(arguments: [false, true])
-    func `ignore rules hold outside named folders, and the next attempt hears what it lacks`(
+    func `ignore rules apply outside named folders, and the next attempt is told`(
         isCopied: Bool
     ) async throws {
         try await RunnerBench.run { bench in
@@ -249,7 +249,7 @@ struct CheckpointScopeTests {
     }
 
     @Test(arguments: [false, true], [false, true])
-    func `a refusal leaves all of work alone, and the tree of all ranks is laid over it`(
+    func `a refusal rolls nothing back, but the tree of all ranks overlays work`(
         isCopied: Bool, isRefusal: Bool
     ) async throws {
         try await RunnerBench.run { bench in
@@ -265,7 +265,7 @@ struct CheckpointScopeTests {
         }
     }
 
-    @Test func `a mark leads through no link`() async throws {
+    @Test func `a deletion marker does not follow symlinks`() async throws {
         try await RunnerBench.run { bench in
             let outside = bench.folder + "/outside"
             try Files.makeDirectory(outside)
@@ -280,7 +280,7 @@ struct CheckpointScopeTests {
         }
     }
 
-    @Test func `a desk covers all of work, takes a filter, and rolls back only its named folder`()
+    @Test func `live sync covers all of work, filters, and rolls back only its named folder`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -301,7 +301,7 @@ struct CheckpointScopeTests {
         }
     }
 
-    @Test func `the record of a container that the release before made is read`() async throws {
+    @Test func `a container record from the previous release is readable`() async throws {
         try await RunnerBench.run { bench in
             let attempt = try await Attempt(
                 bench, "echo 1 >out/ckpt/step", folders: ["out/ckpt"], inputs: nil)

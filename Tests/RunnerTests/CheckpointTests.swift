@@ -10,14 +10,14 @@ import Testing
 /// Checkpoint folders of real containers are stored whole or not at all, and are put back.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointTests {
-    /// A container with checkpoints, whose script stops at each `pause N` until the test lets it go.
+    /// A checkpointed container whose script blocks at each `pause N` until the test resumes it.
     struct Job {
         let bench: RunnerBench
         let id: ContainerID
         let spec: TaskSpec
         let checkpoint: CheckpointSpec
 
-        /// An interval that no test outlasts, so that no file becomes a log.
+        /// An interval longer than any test, so that no open file is classified as a log.
         static let long = Duration.seconds(3_600)
 
         init(
@@ -64,7 +64,7 @@ struct CheckpointTests {
             return try #require(result)
         }
 
-        /// Asks as the core does, until a checkpoint is stored.
+        /// Requests a checkpoint as the core does, retrying while the folder is busy.
         func tree(
             _ occasion: CheckpointRequest.Occasion = .periodic, after previous: FileTree? = nil
         )
@@ -79,7 +79,7 @@ struct CheckpointTests {
             return tree
         }
 
-        /// Stops it as a drain does, and returns its exit code.
+        /// Stops the container as a drain does, and returns its exit code.
         func stop() async throws -> Int32? {
             bench.runner.perform(id, .noteEnd(.drained))
             bench.runner.perform(id, .stop(nil))
@@ -87,7 +87,6 @@ struct CheckpointTests {
             return status.code
         }
 
-        /// Its output, once it has succeeded.
         func output() async throws -> String {
             let end = try await bench.end(of: id)
             let text = await bench.log(id).map(\.text).joined()
@@ -95,7 +94,7 @@ struct CheckpointTests {
             return text
         }
 
-        /// Waits until the runner has seen the folder in a state.
+        /// Waits until the runner's record of open files meets the condition.
         func await(_ condition: (OpenFileRecord) -> Bool) async throws {
             let folder = try #require(CheckpointFolder(in: bench.paths(id).work))
             try await eventually("open files") { condition(folder.openFiles) }
@@ -105,7 +104,7 @@ struct CheckpointTests {
     private static let project = "mkdir -p out/ckpt; echo 0 >out/ckpt/sent; echo code >out/main"
 
     @Test(arguments: ["copied", "overlay", "user", "userns", "image"])
-    func `the next attempt finds the folder as it was, and nothing that was sent there`(
+    func `the next attempt gets the checkpoint folder, without the inputs sent there`(
         kind: String
     )
         async throws
@@ -146,7 +145,7 @@ struct CheckpointTests {
         }
     }
 
-    @Test func `a file that is open for writing is awaited, and so is a pause between files`()
+    @Test func `a checkpoint waits for files open for writing, and across a pause between files`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -165,7 +164,7 @@ struct CheckpointTests {
         }
     }
 
-    @Test func `a log is taken as it is, also after the daemon has restarted`() async throws {
+    @Test func `an open log file is stored as it is, even after a daemon restart`() async throws {
         try await RunnerBench.run { bench in
             let job = try await Job(
                 bench,
@@ -226,7 +225,7 @@ struct CheckpointTests {
             let first = try await job.tree()
             try job.leave(1)
             try await job.reach(2)
-            // A file that is read again tells by the kernel's notice of its opening.
+            // Use inotify to detect whether the file is opened again.
             let notices = inotify_init1(Int32(IN_NONBLOCK | IN_CLOEXEC))
             defer { close(notices) }
             let base = bench.paths(job.id).work.root + "/ckpt/base"
@@ -247,7 +246,7 @@ struct CheckpointTests {
                 "truncate -s 9M ckpt/a; echo 1 >ckpt/b; pause 1; echo 2 | tee ckpt/a >ckpt/b; pause 2",
                 every: .seconds(20))
             try await job.reach(1)
-            // With no slot free, the reading of a large file stops before its end.
+            // With all slots taken, reading a large file blocks partway.
             let limit = LargeJobLimit()
             let (taken, release) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
             for _ in 0..<LargeJobLimit.jobsMax {
@@ -300,7 +299,7 @@ struct CheckpointTests {
                 bench, "\(script); pause 1", from: start, inputs: try bench.upload("touch main"))
             try await job.reach(1)
             #expect(try await job.stop() == code)
-            // The files of a dead program are closed and quiet, which proves nothing.
+            // A dead program's files are closed and quiet, but may still be incomplete.
             async let periodic = job.store(.periodic, after: start)
             if let expected {
                 let tree = try await job.tree(code < 128 ? .exited : .killed, after: start)
@@ -329,7 +328,7 @@ struct CheckpointTests {
                 nil, .busy
             ),
         ] as [(String, String?, CheckpointFailure.Cause)])
-    func `a folder that cannot be stored gets its cause`(
+    func `a folder that cannot be stored fails with the right cause`(
         script: String, inputs: String?, cause: CheckpointFailure.Cause
     ) async throws {
         try await RunnerBench.run { bench in

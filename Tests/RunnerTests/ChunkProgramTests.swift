@@ -7,7 +7,7 @@ import Testing
 
 @testable import Runner
 
-/// `magpie-chunk` without a container, and `ChunkLog` on what it writes.
+/// Tests `magpie-chunk` without a container, and `ChunkLog` on its output.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ChunkProgramTests {
     private let folder: TemporaryFolder
 
@@ -38,7 +38,7 @@ import Testing
         return (process.wait().code, Files.read(log) ?? [])
     }
 
-    /// Parses a log that arrives in pieces which ignore its lines.
+    /// Parses a log that arrives in pieces, split regardless of line boundaries.
     private func parse(_ bytes: [UInt8], count: Int, isResumed: Bool = false) -> ChunkTranscript {
         let entries = stride(from: 0, to: bytes.count, by: 777).map {
             LogEntry(
@@ -74,7 +74,7 @@ import Testing
         ("echo same >f", ""), ("echo $i >f$i", ""), ("echo $i >f; rm f", ""),
         ("ln -sfn .. up; echo $i >up/f", ""),
     ])
-    func `a file is named when a member's content in it is lost`(script: String, path: String)
+    func `a file that members overwrite is reported`(script: String, path: String)
         throws
     {
         let work = folder.path + "/work"
@@ -110,7 +110,7 @@ import Testing
         #expect(code == 1)
     }
 
-    @Test func `any output comes back exactly, and what a gap takes is accounted for`() throws {
+    @Test func `any output round-trips exactly, and bytes lost in a gap are counted`() throws {
         let imitation = ChunkLog.frame(Array("e1,1,1,9,0,0;o2,1,1,0;forged".utf8))
         let content = imitation + (0..<100_000).map { UInt8(truncatingIfNeeded: $0 * 7) }
         try Files.write(content, to: folder.path + "/data")
@@ -134,7 +134,7 @@ import Testing
         #expect(killed.log.ends == whole.log.ends.prefix(2) + [nil] && killed.log.running == 2)
     }
 
-    @Test func `silent members share lines, and the copy of a full chunk's log has every end`()
+    @Test func `silent members share lines, so a full chunk's log tail has every result`()
         throws
     {
         let count = ArraySpec.chunkSizes.upperBound

@@ -91,7 +91,7 @@ struct ChunkTests {
             _ = bench.runner.recover()
             let stored = try await bench.storeOutputs(id, nil)
             #expect(stored.failedMembers == MemberBitmap([1, 3]) && stored.log != nil)
-            // The packer cannot take a segment that is a link to nothing.
+            // The packer fails on a segment that is a dangling symlink.
             symlink("nowhere", bench.paths(id).log + "/log.0")
             let unstored = try await bench.storeOutputs(id, nil)
             #expect(unstored.failedMembers == MemberBitmap([1, 3]) && unstored.isLogUnstored)

@@ -4,7 +4,6 @@ import Model
 @testable import Runner
 @testable import Stores
 
-/// What a chunk's log says about each member.
 struct ChunkTranscript {
     private(set) var log: ChunkLog
     private(set) var output: [[UInt8]]
@@ -42,7 +41,7 @@ struct ChunkTranscript {
 }
 
 extension RunnerBench {
-    /// A spec as the chunk that has one member for each entry.
+    /// Turns a spec into a chunk with one member per entry.
     func chunk(_ spec: TaskSpec, entries: [[UInt8]]) throws -> TaskSpec {
         let writer = blobs.writer(for: .outputs)
         let packer = ArrayEntryPacker(into: writer)

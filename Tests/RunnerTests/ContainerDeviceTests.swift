@@ -142,13 +142,13 @@ struct ContainerDeviceTests {
                 // A task without an image has the host's driver, and so misses nothing.
                 let notes = bench.notes(of: id).joined()
                 #expect(!notes.contains("libcuda") && !notes.contains("update-ldcache"))
-                // It has the task's variables: only a hook in the task's user namespace may read it.
+                // `config.json` has the task's variables, so only its own hooks may read it.
                 let file = try #require(Files.status(bench.paths(id).bundle + "/config.json"))
                 #expect(file.st_uid == 0 && file.st_mode & 0o777 == 0o600)
                 let copies = Files.status(bench.paths(id).bundle + "/hooks")
                 #expect((copies?.st_mode ?? 0) & 0o077 == 0)
             }
-            // Before any container was removed.
+            // The resets ran before any container was removed.
             #expect(Files.text(folder + "/resets") == "reset\nreset")
             // A broken driver is the node's fault, not the task's.
             try Files.write(

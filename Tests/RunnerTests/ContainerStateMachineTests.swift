@@ -12,7 +12,7 @@ import Testing
     static let removals: [ContainerCommand] = [.remove, .removeLayer, .removeLog]
     static let signals: [ContainerCommand] = [.signal(10), .stop(nil), .noteEnd(.handedBack)]
 
-    /// A state, the ways into it, and what counts in it besides removals.
+    /// A state, the event histories that reach it, and the events it acts on besides removals.
     struct Row: CustomTestStringConvertible {
         var testDescription: String
         var histories: [[Event]]
@@ -47,7 +47,7 @@ import Testing
             onMonitorDeath: .investigateMonitor(made, wasStarted: false)),
         Row(
             testDescription: "started",
-            // An exit file may be unreadable: only `ended` ends it.
+            // An exit file may be unreadable, so only `ended` leaves this state.
             histories: [
                 started, started + [.exitFileAppeared], [.adopted(made, wasStarted: true)],
             ],
@@ -78,7 +78,7 @@ import Testing
     }
 
     @Test(arguments: rows)
-    func `each state acts on what counts in it, and on nothing else`(row: Row) {
+    func `each state acts on its own events, and ignores the others`(row: Row) {
         for history in row.histories {
             let lifecycle = Self.lifecycle(after: history)
             func action(_ event: Event) -> Action? {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Runner
 
-/// Each queue with work has a thread.
+/// The number of queues matters, since each busy queue uses a thread.
 @Suite struct ContainerTableTests {
     @Test func `containers that are gone share one queue, and the others keep their own`() {
         let table = ContainerTable()

@@ -8,7 +8,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// Real containers; needs root, and says so where it is skipped.
+/// Tests with real containers, which need root and are reported as skipped without it.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ContainerTests {
     @Test func `a program's output and exit code come back`() async throws {
@@ -23,7 +23,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `what can't be run is told apart`() async throws {
+    @Test func `each reason that a program cannot run has its own exit code`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             guard
@@ -34,7 +34,7 @@ struct ContainerTests {
                 return
             }
             #expect(missing.code == 127)
-            // Its output is empty, not absent: whoever follows it learns of the end.
+            // The log is empty, not missing, so that a follower sees its end.
             let log = await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)
             #expect(log?.isEnd == true)
             guard
@@ -72,7 +72,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `an image stays as long as a container of it is known`() async throws {
+    @Test func `an image is not pruned while a container uses it`() async throws {
         try await RunnerBench.run { bench in
             let root = bench.folder + "/root"
             try Files.makeDirectory(root + "/bin", mode: 0o755)
@@ -98,7 +98,7 @@ struct ContainerTests {
                 }
             }
             #expect(try await images.prune(keeping: [], limitBytes: 0).images == [image])
-            // Without it there is nothing to hold.
+            // Once the image is pruned, a new container fails and leaves no hold.
             let late = bench.newID()
             guard case .vanished = try await bench.finish(late, spec("program")) else {
                 Issue.record("a container needs its image")
@@ -151,7 +151,7 @@ struct ContainerTests {
     }
 
     @Test(.enabled(if: RunnerBench.hasGroups, "an ordinary user has no control groups"))
-    func `too much memory ends a task, and it is said to be that`() async throws {
+    func `a task that exceeds its memory is killed and reported as out of memory`() async throws {
         try await RunnerBench.run { bench in
             var spec = TaskSpec(command: ["sh", "-c", "head -c 200M /dev/zero | tail"])
             spec.resources.memoryBytes = 32 << 20
@@ -211,7 +211,7 @@ struct ContainerTests {
             try await bench.start(running, TaskSpec(command: ["sleep", "100"]))
             let created = bench.newID()
             try await bench.create(created, TaskSpec(command: ["true"]))
-            // Its daemon died when it was about to tell the runtime.
+            // Simulate a daemon that died just before it asked the runtime to start this container.
             let marked = bench.newID()
             try await bench.create(marked, TaskSpec(command: ["true"]))
             try Files.write([], to: bench.paths(marked).startedMark)
@@ -289,7 +289,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `what an earlier life left without a bundle is removed`() async throws {
+    @Test func `an earlier daemon's container without a bundle is removed`() async throws {
         try await RunnerBench.run { bench in
             let kept = bench.newID()
             try await bench.start(kept, TaskSpec(command: ["sleep", "100"]))
@@ -324,7 +324,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `after a restart readers are expected where a log may be trimmed`() async throws {
+    @Test func `after a restart, a rotated log is kept for its readers`() async throws {
         try await RunnerBench.run { bench in
             let (small, rotated) = (bench.newID(), bench.newID())
             for paths in [small, rotated].map(bench.paths) {
@@ -342,7 +342,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `an end that came while the daemon was away is found, with all its output`()
+    @Test func `an exit while the daemon was down is recovered, with all output`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -360,7 +360,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `an end that is noted while its monitor is looked for is found`() async throws {
+    @Test func `an exit during the search for the monitor is not missed`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             #expect(
@@ -370,7 +370,7 @@ struct ContainerTests {
             try bench.restart()
             let paths = bench.paths(id)
             let note = paths.bundle + "/note"
-            // Whoever looks at either of them waits here until somebody opens the other end.
+            // Use FIFOs, so that recovery blocks on each file until a writer opens it.
             try #require(rename(paths.exitFile, note) == 0)
             try #require(unlink(paths.monitorPidFile) == 0)
             for pipe in [paths.exitFile, paths.monitorPidFile] {
@@ -386,7 +386,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `of a task that runs again and again the newest output is kept, until all goes`()
+    @Test func `a task that keeps restarting keeps its newest logs, until all are removed`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -403,7 +403,7 @@ struct ContainerTests {
                     Set(Files.names(in: bench.folder + "/logs")) == names
                 }
             }
-            // What can't be run has a log, too.
+            // A program that cannot start has a log too.
             for id in ids.dropLast() {
                 _ = try await bench.finish(id, TaskSpec(command: ["no-such-program"]))
                 bench.runner.perform(id, .remove)

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// Tasks that name no limits, on real cgroups of either version.
+/// Tasks without explicit resource limits, on real cgroups v1 or v2.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DefaultResourceTests {
     private static let capacity = Resources(cpuMillis: 1_000, memoryBytes: 400 << 20)
@@ -15,7 +15,7 @@ struct DefaultResourceTests {
         try await RunnerBench.run(with: { $0.capacity = Self.capacity }, body)
     }
 
-    /// A task that fills so much memory, says so, and waits until it gets SIGTERM.
+    /// A task that allocates this much memory, prints "full", and waits for SIGTERM.
     private func holding(_ mebibytes: Int, named: UInt64? = nil) -> TaskSpec {
         var spec = TaskSpec.uncapped(
             "perl", "-e",
@@ -35,7 +35,7 @@ struct DefaultResourceTests {
         return id
     }
 
-    /// Waits until the kernel's limit leaves the shared cgroup about so much, and its headroom.
+    /// Waits until the shared cgroup's memory limit is about `mebibytes` plus its headroom.
     private func expectShared(_ mebibytes: UInt64, _ bench: RunnerBench) async throws {
         let wanted = (mebibytes << 20) + bench.resources.tasks.headroomBytes
         let (below, above): (UInt64, UInt64) = (24 << 20, 16 << 20)
@@ -52,7 +52,7 @@ struct DefaultResourceTests {
         }
     }
 
-    /// A task that says "full" at once, and fills its memory when it gets SIGUSR1.
+    /// A task that prints "full" at once, and allocates its memory on SIGUSR1.
     private func growing(to mebibytes: Int, named: UInt64? = nil) -> TaskSpec {
         var spec = holding(1, named: named)
         let growth = "vec($y, (\(mebibytes) << 20) - 1, 8) = 1; print qq(grown\\n); sleep 1000"
@@ -66,7 +66,7 @@ struct DefaultResourceTests {
         await awaitCallback { done in bench.runner.measureAll { done($0) } } ?? []
     }
 
-    @Test func `what is not named is bounded by the node alone`() async throws {
+    @Test func `a resource without an explicit limit is bounded only by the node`() async throws {
         try await onSmallNode { bench in
             let id = try await start(holding(200), on: bench)
             let (cgroups, group) = (bench.cgroups, bench.paths(id).group)
@@ -83,7 +83,7 @@ struct DefaultResourceTests {
         }
     }
 
-    @Test func `named CPU is enforced and keeps its weight in the shared cgroup`() async throws {
+    @Test func `a CPU limit is enforced and keeps its weight in the shared cgroup`() async throws {
         try await onSmallNode { bench in
             var spec = holding(1)
             spec.unnamedLimits.remove(.cpu)
@@ -179,7 +179,7 @@ struct DefaultResourceTests {
             #expect(try #require(bench.usage(of: plain)).memoryPeakBytes >= 150 << 20)
             try await bench.wrote(named, "grown")
             try await expectUnharmed(named, on: bench)
-            // A later daemon finds the same end.
+            // A restarted daemon recovers the same exit status and cause.
             bench.runner.shutdown()
             try bench.restart()
             let found = bench.runner.recover().first { $0.id == plain }
@@ -218,14 +218,14 @@ struct DefaultResourceTests {
         }
     }
 
-    /// In MiB, on a node with 1,000.
+    /// In MiB, of 1,000: task use, shared use, reserved now, reserved at start.
     @Test(
         arguments: [
             ([900, 1_050, 0, 0], EndCause.outOfMemory), ([700, 710, 300, 300], .outOfMemory),
             ([200, 210, 800, 800], .displaced), ([700, 710, 300, 0], .displaced),
             ([980, 990, 20, 0], .outOfMemory),
         ] as [([UInt64], EndCause)])
-    func `a reservation may excuse the largest task`(uses: [UInt64], cause: EndCause) {
+    func `a reservation can displace the largest task`(uses: [UInt64], cause: EndCause) {
         let found = MemoryWatch.cause(
             forUsing: uses[0], ofShared: uses[1], named: uses[2], namedAtStart: uses[3],
             capacity: 1_000)

@@ -25,7 +25,7 @@ import Testing
 
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
-        /// One in each folder.
+        /// The CDI specs, each in its own folder.
         let specs: [String]
         var wanted: [String: UInt32] = [:]
         let offered: String
@@ -42,7 +42,7 @@ import Testing
         "n/gpu", "0:0=0,nvidia-caps/c1 0:1=0,nvidia-caps/c2 all=0,nvidia-caps/c1,nvidia-caps/c2",
         shared: "255")
 
-    /// One GPU with these fields in its node, and in its edits.
+    /// A spec for one GPU, with these fields in its device node and its container edits.
     private static func single(_ node: String, _ edits: String = "") -> String {
         "{cdiVersion: 0.7.0, kind: n/gpu, devices: [{name: 0, containerEdits: "
             + "{deviceNodes: [{\(node)}], \(edits)}}]}"
@@ -147,7 +147,7 @@ import Testing
             ], offered: "n/gpu=1", warning: "/dev/magpie-missing does not exist"),
     ]
 
-    @Test func `a count offers nothing while the spec is yet to be written`() throws {
+    @Test func `a GPU count offers no devices until the CDI spec exists`() throws {
         let folder = try TemporaryFolder()
         let path = folder.path + "/cdi"
         func read() -> DeviceCatalog {

@@ -7,7 +7,6 @@ import Testing
 @testable import OperatingSystem
 @testable import Runner
 
-/// When a disk is as good as full.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct DiskRoomTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let name: String
@@ -26,7 +25,7 @@ import Testing
         Row(name: "files are not counted", fileCountMax: 0, fileCount: 0, isFull: false),
         Row(name: "read-only", flags: Int(ST_RDONLY), isFull: true),
     ])
-    func `a disk is full when it takes in no more bytes, or files, or nothing`(row: Row) {
+    func `a disk is full when it is out of bytes or inodes, or is read-only`(row: Row) {
         var status = statvfs()
         status.f_frsize = 4_096
         status.f_bavail = UInt(row.sizeBytes / 4_096)
@@ -36,7 +35,7 @@ import Testing
         #expect(DiskSpace(status).isFull == row.isFull)
     }
 
-    /// An ordinary user's node has its exit files on the disk that its tasks fill.
+    /// A rootless node keeps its exit files on the disk that its tasks can fill.
     @Test(.needsContainers)
     func `a task whose exit code finds no room on the disk has failed`() async throws {
         try await RunnerBench.onDisk(with: "size=24m") { disk in
@@ -51,7 +50,7 @@ import Testing
                 try Files.write([], to: "/proc/\(program)/root/dev/shm/go")
                 #expect(try await bench.end(of: hog) == .endUnwritten)
                 try await bench.leavesNothing(hog)
-                // With room again a monitor that dies is what it was: a loss.
+                // Once there is space again, a dead monitor is reported as such.
                 let other = bench.newID()
                 try await bench.start(other, TaskSpec(command: ["sleep", "1000"]))
                 kill(try #require(bench.paths(other).monitor), SIGKILL)
@@ -61,7 +60,7 @@ import Testing
     }
 
     @Test(.needsContainers)
-    func `on a disk that takes in no more files programs run on, and their output has an end`()
+    func `on a disk without free inodes, programs keep running and their logs end`()
         async throws
     {
         try await RunnerBench.onDisk(with: "size=64m,nr_inodes=4096") { disk in
@@ -93,7 +92,7 @@ import Testing
                 #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 5)))
                 #expect(!Files.exists(bench.paths(id).endedMark))
                 #expect(await last()?.isEnd == true)
-                // Nor is anything but the log left to tell of it later.
+                // After removal only the log remains, and it must still report its end.
                 bench.runner.perform(id, .remove)
                 try await eventually("it is forgotten") {
                     bench.table.lifecycle(of: id).isForgotten

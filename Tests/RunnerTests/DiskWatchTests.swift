@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// Tasks against a small disk without quotas.
+/// Tasks that fill a small disk without quotas.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DiskWatchTests {
     private static let awaiting = "await() { until [ -e /dev/shm/$1 ]; do sleep 0.02; done; }; "
@@ -33,7 +33,7 @@ struct DiskWatchTests {
         try Files.write([], to: "/proc/\(program)/root/dev/shm/\(step)")
     }
 
-    /// Takes all that is left, as a program outside any task would.
+    /// Uses up all free space, as a program outside any task would.
     private func fill(_ disk: String) {
         let file = open("\(disk)/filler", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         defer { close(file) }
@@ -94,7 +94,7 @@ struct DiskWatchTests {
             var loud: [ContainerID] = []
             for script in scripts { loud.append(try await start("await go; \(script)", on: bench)) }
             try await bench.wrote(quiet, "ready")
-            // As a restarted daemon does, the watch learns what they hold.
+            // Restart, so that the disk watch measures each task's current use.
             bench.runner.shutdown()
             try bench.restart()
             _ = bench.runner.recover()
@@ -133,7 +133,7 @@ struct DiskWatchTests {
         } _: { bench in
             let id = bench.newID()
             _ = try await bench.finish(id, .uncapped("sh", "-c", "yes | head -c 4M"))
-            // However long that took, the first reader is still awaited.
+            // Reset the wait for the first reader, in case the task took long.
             bench.rotator.withFollowers { $0.expect(in: id, at: .now, isAwaited: true) }
             bench.rotator.trimNow(id, toAtMost: .max)
             let bound = (5 << 20) + RunnerConfiguration.logAwaitedSizeBytesMax
@@ -142,13 +142,13 @@ struct DiskWatchTests {
     }
 }
 
-/// Who is blamed for a disk of 32 GiB.
+/// Which task is blamed when a 32 GiB disk runs short.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct DiskLedgerTests {
     private let ids = (1...2).map {
         ContainerID(task: TaskID(Wide128(high: 1, low: $0)), token: .zero)
     }
 
-    /// All in MiB: what is free, then what each of two tasks holds.
+    /// Rows before and after, in MiB: the free space, then each of two tasks' use.
     @Test(
         arguments: [
             ([2_000, 0, 0], [1_200, 800, 0], nil), ([2_000, 0, 0], [1_000, 100, 900], 1),

@@ -16,7 +16,6 @@ extension ContainerRunner {
     }
 }
 
-/// Calls as a client makes them.
 extension RunnerBench {
     struct Output {
         var bytes: [UInt8] = []
@@ -46,7 +45,6 @@ extension RunnerBench {
         return result
     }
 
-    /// Reads to the end.
     func output(
         of id: ContainerID, _ key: ExecSessionKey, from place: UInt64 = 0
     ) async throws -> Output {
@@ -73,7 +71,7 @@ extension RunnerBench {
         }
     }
 
-    /// Reads until what was heard is enough.
+    /// Reads a session's output until `isEnough` accepts it.
     func listen(
         _ id: ContainerID, _ key: ExecSessionKey, from place: UInt64 = 0,
         until isEnough: (String) -> Bool
@@ -92,7 +90,7 @@ extension RunnerBench {
         return (text, next)
     }
 
-    /// Sends all of it, and the end.
+    /// Sends all bytes to the session's input, then end-of-file.
     func send(_ bytes: [UInt8], to id: ContainerID, _ key: ExecSessionKey) async throws {
         var place = 0
         repeat {
@@ -105,7 +103,7 @@ extension RunnerBench {
             }
             place = Int(taken)
         } while place < bytes.count
-        // Its end may not have been taken with its last bytes.
+        // The end-of-file may not have been accepted with the last bytes.
         _ = await runner.execSession(id, key, .write([], at: UInt64(place), isEnd: true))
     }
 

@@ -7,7 +7,7 @@ import Testing
 
 @testable import Runner
 
-/// Programs that clients start in running tasks, and what they type.
+/// Exec sessions in running tasks, and input to tasks.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ExecSessionTests {
     /// A task that runs until it is ended.
@@ -53,12 +53,12 @@ struct ExecSessionTests {
     }
 
     @Test(.enabled(if: RunnerBench.hasGroups, "an ordinary user may have less to say about that"))
-    func `short of memory the kernel treats a task like others, whatever the daemon is to it`()
+    func `a task does not inherit the daemon's OOM score adjustment`()
         async throws
     {
         let score = "/proc/self/oom_score_adj"
         let own = try #require(Files.text(score))
-        // Lower ones take rights that not every root has.
+        // Raise the score: lowering it needs a capability that not every root has.
         Files.send("300".utf8, to: score)
         defer { Files.send(own.utf8, to: score) }
         try await RunnerBench.run { bench in
@@ -155,7 +155,7 @@ struct ExecSessionTests {
     }
 
     @Test
-    func `a program that is not listened to waits, and one that does not listen is waited for`()
+    func `backpressure applies to both the output and the input of a program`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -164,7 +164,7 @@ struct ExecSessionTests {
             var program = ExecProgram(command: ["sh", "-c", "yes; cat"])
             program.hasInput = true
             let key = try await bench.open(id, .program(program))
-            // The pipe to it holds 64 KiB, and so does the buffer before it.
+            // The program's input pipe holds 64 KiB, and so does the buffer that feeds it.
             let chunk = Array(repeating: UInt8(0), count: ExecSessionCommand.chunkSizeBytesMax)
             var place: UInt64 = 0
             for _ in 0..<4 {
@@ -175,7 +175,7 @@ struct ExecSessionTests {
                 place = taken
             }
             #expect(place > 0 && place <= UInt64(3 * chunk.count))
-            // What was not fetched is bounded, whatever the program would write.
+            // Unread output is bounded, however much the program writes.
             let read = UInt64(ExecSessionCommand.chunkSizeBytesMax)
             var isFull = false
             while !isFull {
@@ -243,19 +243,19 @@ struct ExecSessionTests {
         }
     }
 
-    @Test func `what a program has started ends with it, and with its call`() async throws {
+    @Test func `a program's children end when it exits, or when its session closes`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, Self.sleeper())
             let started = "sleep 100 & setsid sleep 100 & (setsid sleep 100 &) ; echo ready"
-            // It ends by itself.
+            // First case: the program exits.
             let result = try await bench.exec(
                 id, ExecProgram(command: ["sh", "-c", started + "; exit 3"]))
             #expect(result.end == .exited(3) && result.output == "ready\n")
             try await eventually("they are gone") {
                 bench.processes(id).count == 1
             }
-            // Its client goes.
+            // Second case: the client closes the session.
             let key = try await bench.open(
                 id, .program(ExecProgram(command: ["sh", "-c", started + "; sleep 100"])))
             _ = try await bench.listen(id, key) { $0.contains("ready") }
@@ -276,7 +276,7 @@ struct ExecSessionTests {
         }
     }
 
-    @Test func `programs end with their task, and with the daemon, whenever it comes back`()
+    @Test func `exec programs end with their task, or when the daemon restarts`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -291,7 +291,7 @@ struct ExecSessionTests {
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 137)))
             let result = try await bench.output(of: id, key, from: 6)
             #expect(result.end == .exited(137))
-            // A daemon that is killed can end nothing; one that begins does.
+            // A killed daemon cannot stop its exec programs, so the next daemon does.
             let second = try await bench.open(other, program)
             _ = try await bench.listen(other, second) { $0.contains("ready") }
             try await eventually("all run, and the runtime has written what it does of it") {
@@ -344,7 +344,7 @@ struct ExecSessionTests {
         }
     }
 
-    @Test func `a call that nobody asks about any more ends by itself`() async throws {
+    @Test func `an abandoned exec session times out`() async throws {
         try await RunnerBench.run {
             $0.execSilenceMax = .seconds(2)
         } _: { bench in
@@ -358,10 +358,10 @@ struct ExecSessionTests {
                 bench.part(ExecSessions.self).count == 1
                     && bench.processes(id).count == 2
             }
-            // Nor does a task wait for input that nobody will send.
+            // The task's input is closed too, so that the task does not wait forever.
             try await bench.wrote(id)
             #expect(Files.names(in: bench.execSessionsDirectory).isEmpty)
-            // Who comes back with more is told that it would get nowhere.
+            // A client that returns with more input is refused.
             let write = ExecSessionCommand.write(Array("late\n".utf8), at: 0, isEnd: true)
             for answer in [
                 await bench.runner.execSession(id, key, write),
@@ -394,7 +394,7 @@ struct ExecSessionTests {
         }
     }
 
-    @Test func `input that a restart has cut off is said to be so`() async throws {
+    @Test func `input that a restart closed is refused with that reason`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             var spec = TaskSpec(command: ["sh", "-c", "cat; sleep 100"])
@@ -416,7 +416,7 @@ struct ExecSessionTests {
         }
     }
 
-    @Test func `a task's terminal is one, and outlives the daemon`() async throws {
+    @Test func `a task's terminal is a real tty, and outlives the daemon`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             let script = """
@@ -427,7 +427,7 @@ struct ExecSessionTests {
             spec.options.terminal = TerminalSize(rows: 33, columns: 77)
             try await bench.start(id, spec)
             let key = try await bench.open(id, .input)
-            // What is typed sooner is shown before it.
+            // Wait for this output first, or the echo of typed input would precede it.
             try await bench.wrote(id, "/dev/pts/0\r\n")
             let size = TerminalSize(rows: 44, columns: 88)
             #expect(await bench.runner.execSession(id, key, .resize(size)) == .done)
@@ -437,7 +437,7 @@ struct ExecSessionTests {
             }
             _ = await bench.runner.execSession(
                 id, key, .write(Array("one\n".utf8), at: 0, isEnd: false))
-            // What the daemon has taken and not passed on is gone with it.
+            // Wait for the reply: input still buffered in the daemon is lost on restart.
             try await bench.wrote(id, "one\r\n44 88")
             bench.runner.shutdown()
             try bench.restart()

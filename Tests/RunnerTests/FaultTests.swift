@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// What goes wrong is said for what it is, harms nobody else, and leaves nothing behind.
+/// Faults are reported accurately, harm no other task, and leave nothing behind.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct FaultTests {
     struct BadProgram: CustomTestStringConvertible, Sendable {
@@ -14,7 +14,6 @@ struct FaultTests {
         let content: [UInt8]
         var mode: UInt32 = 0o755
         let code: Int32
-        /// What the message must say.
         let words: String
         var testDescription: String { name }
     }
@@ -65,7 +64,7 @@ struct FaultTests {
         }
     }
 
-    @Test func `links in a root file system lead nowhere else`() async throws {
+    @Test func `symlinks cannot escape the root file system`() async throws {
         try await RunnerBench.run { bench in
             let root = try bench.hostLikeRoot()
             symlink("../../../../../../bin/sh", root + "/etc/up")
@@ -82,7 +81,7 @@ struct FaultTests {
     }
 
     @Test(arguments: ["create", "start", "delete"])
-    func `a runtime that fails is said to, and its neighbours go on`(step: String) async throws {
+    func `a runtime failure is reported, and other tasks keep running`(step: String) async throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-fault-\(UUID().uuidString)"
         try Files.makeDirectory(folder)
@@ -112,7 +111,7 @@ struct FaultTests {
             let end = try await bench.finish(id, TaskSpec(command: ["sh", "-c", "exit 3"]))
             switch end {
             case .vanished(let reason):
-                // It makes no others either: the task has not failed.
+                // A runtime that cannot create containers is the node's fault, not the task's.
                 #expect(step == "create")
                 #expect(reason.contains("broken on purpose"), "\(reason)")
             case .failed(let failure):
@@ -129,8 +128,8 @@ struct FaultTests {
         }
     }
 
-    /// On a machine with much to do a short program has ended before the runtime that started it.
-    @Test func `a program that ends before its runtime does has ended by itself`() async throws {
+    /// On a busy machine a short program can exit before the runtime that started it.
+    @Test func `a program that exits before its runtime keeps its own exit code`() async throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-slow-\(UUID().uuidString)"
         try Files.makeDirectory(folder)
@@ -154,8 +153,8 @@ struct FaultTests {
         }
     }
 
-    /// Runs with a directory `data` that is allowed, and with a program of the runner's that puts a link
-    /// to `/` in its place when it is called with this word.
+    /// Runs `body` with an allowed directory `data`, and wraps `program` so that it replaces `data`
+    /// with a symlink to `/` when called with `word`.
     private func swapping(
         _ program: WritableKeyPath<RunnerConfiguration, String>, _ real: String, on word: String,
         _ body: (RunnerBench, String) async throws -> Void
@@ -186,7 +185,7 @@ struct FaultTests {
     }
 
     @Test(arguments: [false, true])
-    func `a link that takes the place of what was checked is not followed`(isRoot: Bool)
+    func `a symlink swapped in after the check is not followed`(isRoot: Bool)
         async throws
     {
         let launcher = try Programs.own("magpie-launch")
@@ -204,7 +203,7 @@ struct FaultTests {
         }
     }
 
-    @Test func `a link that takes a volume's place while the runtime works changes nothing`()
+    @Test func `a symlink swapped in for a volume during creation has no effect`()
         async throws
     {
         let runtime = try Programs.runtime(nil)
@@ -224,7 +223,7 @@ struct FaultTests {
             try await bench.wrote(id, "once")
             bench.runner.perform(id, .create(TaskSpec(command: ["sh", "-c", "echo twice"])))
             bench.runner.perform(id, .start)
-            // What is asked of a container is done in its order: it still runs until here.
+            // Commands run in order, so the container must survive until this signal.
             bench.runner.perform(id, .signal(SIGUSR1))
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 6)))
             #expect(await bench.log(id).map(\.text) == ["once\n"])
@@ -233,7 +232,7 @@ struct FaultTests {
         }
     }
 
-    /// Volumes are looked at, which may hang for ever, before others have to wait for that.
+    /// Checking a volume may hang forever, so it happens before a creation slot is taken.
     @Test func `what a task asks for is checked without holding up others`() async throws {
         try await RunnerBench.run { bench in
             let creates = bench.part(ContainerMaker.self).turns
@@ -279,7 +278,7 @@ struct FaultTests {
         }
     }
 
-    @Test func `a disk that tasks have filled harms their neighbours' ends as little as can be`()
+    @Test func `a task that fills the disk does not spoil another task's exit`()
         async throws
     {
         try await RunnerBench.onDisk(with: "size=24m") { disk in
@@ -287,14 +286,14 @@ struct FaultTests {
                 let neighbour = bench.newID()
                 let script = "echo begun; until [ -e /tmp/go ]; do sleep 0.05; done; exit 5"
                 try await bench.start(neighbour, TaskSpec(command: ["sh", "-c", script]))
-                // Its root file system and its log lie on the same disk.
+                // The hog's root file system and log are on the same disk.
                 let hog = bench.newID()
                 let fill = "head -c 100M /dev/zero > /home/x; echo $?; yes | head -c 1M; exit 7"
                 #expect(
                     try await bench.finish(hog, TaskSpec(command: ["sh", "-c", fill]))
                         == .exited(ExitStatus(code: 7)))
                 let program = try #require(bench.paths(neighbour).program)
-                // A third one runs if it needs no room; else it has not failed, and it is said what is missing.
+                // A third task either runs, or is handed back with a "No space left" reason.
                 switch try await bench.finish(bench.newID(), TaskSpec(command: ["true"])) {
                 case .exited(let status): #expect(status.code == 0)
                 case .vanished(let reason): #expect(reason.contains("No space left"), "\(reason)")
@@ -316,7 +315,7 @@ struct FaultTests {
         }
     }
 
-    @Test func `a task for which the node's disk has no place has not failed`() async throws {
+    @Test func `a task is handed back if the node's disk is unwritable`() async throws {
         try await RunnerBench.run { bench in
             let layers = "\(bench.folder)/layers"
             func end(_ flags: UInt = 0, _ options: String = "") async throws -> ContainerEvent {
@@ -330,7 +329,7 @@ struct FaultTests {
             let success = ContainerEvent.exited(ExitStatus(code: 0))
             let shut = try await end(UInt(MS_RDONLY))
             #expect(shut.isVanished, "\(shut)")
-            // Wherever it is that the last file is missing.
+            // Run out of inodes at each step of the setup in turn.
             var files = 1
             while files < 256 {
                 let end = try await end(0, "nr_inodes=\(files)")
@@ -342,7 +341,7 @@ struct FaultTests {
         }
     }
 
-    @Test func `what is unmounted is free while tasks run, and their mounts are theirs alone`()
+    @Test func `running tasks do not pin the host's mounts, and their own are private`()
         async throws
     {
         let shared = FileManager.default.temporaryDirectory.path + "/magpie-shared-\(getpid())"
@@ -413,7 +412,7 @@ struct FaultTests {
         }
     }
 
-    /// One process: the other end of a pipe would go on allocating, and could get the shell killed too.
+    /// No pipeline: its other end would keep allocating, and could get the shell killed too.
     static let hog = "dd if=/dev/zero of=/dev/null bs=200M count=1"
 
     struct Hog: CustomTestStringConvertible, Sendable {
@@ -426,7 +425,7 @@ struct FaultTests {
         Hog(
             script: "head -c 200M /dev/zero | tail",
             status: Model.ExitStatus(code: 137, wasOutOfMemory: true)),
-        // A child's death is what the program failed of, as far as anybody can tell.
+        // A failure after a child's OOM kill counts as out of memory.
         Hog(
             script: "\(FaultTests.hog); exit 3",
             status: Model.ExitStatus(code: 3, wasOutOfMemory: true)),
@@ -434,7 +433,7 @@ struct FaultTests {
         Hog(script: "exit 137", status: Model.ExitStatus(code: 137)),
         Hog(script: "kill -9 $$", status: Model.ExitStatus(code: 137)),
     ])
-    func `what ran out of memory is told from what was killed`(row: Hog) async throws {
+    func `an OOM kill is distinguished from other kills`(row: Hog) async throws {
         try await RunnerBench.run { bench in
             let neighbour = bench.newID()
             try await bench.start(neighbour, TaskSpec(command: ["sh", "-c", "sleep 1; exit 5"]))
@@ -453,10 +452,10 @@ struct FaultTests {
 }
 
 extension RunnerBench {
-    /// The group of all containers.
+    /// The parent cgroup of all containers.
     var group: String { "/magpie-\(runner.configuration.groupName)" }
 
-    /// Removes a container, and waits until neither directory, group nor process is left of it.
+    /// Removes a container, and waits until its directories, cgroup and processes are gone.
     func leavesNothing(_ id: ContainerID) async throws {
         let paths = paths(id)
         runner.perform(id, .remove)

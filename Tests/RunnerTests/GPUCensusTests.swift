@@ -3,9 +3,9 @@ import Testing
 
 @testable import Runner
 
-/// What a node makes of the output of `nvidia-smi -q -x`.
+/// How a node parses the output of `nvidia-smi -q -x`.
 @Suite struct GPUCensusTests {
-    /// A card for each text, which is added to its fields; minor numbers count down from 7.
+    /// A report with one card per string of extra XML fields; minor numbers count down from 7.
     private func report(_ cards: String...) -> DriverReport {
         let body = cards.enumerated().map { index, fields in
             "<gpu id=\"x\">\n\t<uuid>GPU-\(index)abc</uuid>\n\t<minor_number>\(7 - index)</minor_number>\(fields)</gpu>"

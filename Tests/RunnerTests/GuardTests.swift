@@ -7,7 +7,7 @@ import Testing
 
 @testable import Runner
 
-/// What ends containers when nobody else does; needs root, and says so where it is skipped.
+/// Tests of the guard, which need root and are reported as skipped without it.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct GuardTests {
     @Test func `a lease that is not renewed ends its containers`()
@@ -22,14 +22,14 @@ struct GuardTests {
             try await bench.start(waiting, spec)
             bench.arm(for: .milliseconds(300))
             #expect(try await bench.end(of: bound).isVanished)
-            // The other does not hang on the lease.
+            // A task with `onPartition = .wait` is not bound to the lease.
             #expect(bench.paths(waiting).program != nil)
             bench.runner.perform(waiting, .kill)
             #expect(try await bench.end(of: waiting) == .exited(ExitStatus(code: 137)))
         }
     }
 
-    @Test func `after its lease nothing is made, and under the next one it is`() async throws {
+    @Test func `no container is created between a lease's end and the next lease`() async throws {
         try await RunnerBench.run { bench in
             bench.arm(for: .zero)
             let late = bench.newID()
@@ -60,7 +60,7 @@ struct GuardTests {
 
     @Test func `a container can be made as soon as the lease is known`() async throws {
         try await RunnerBench.run { bench in
-            // The guard hears of it only later.
+            // Delay the message that arms the guard.
             bench.guards.killing.arming.suspend()
             defer { bench.guards.killing.arming.resume() }
             let end = try await bench.finish(bench.newID(), TaskSpec(command: ["true"]))
@@ -68,7 +68,7 @@ struct GuardTests {
         }
     }
 
-    @Test func `whenever the lease ends, a container that is being made has not failed`()
+    @Test func `a lease that ends during creation never counts as the task's failure`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -81,7 +81,7 @@ struct GuardTests {
         }
     }
 
-    @Test func `with the daemon away, a killed guard is told from a program's own end`()
+    @Test func `after a restart, a guard's death is distinguished from a program's own exit`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -170,7 +170,7 @@ struct GuardTests {
         }
     }
 
-    /// Has the guard hang up on its runner, which hears of it by a request that is not answered.
+    /// Makes the guard drop its runner's connection, so that the runner's next request fails.
     private func interrupt(_ bench: RunnerBench) throws {
         let other = magpie_connect("\(bench.runner.configuration.runDirectory)/guard.sock", 5)
         try #require(other >= 0)
@@ -183,7 +183,7 @@ struct GuardTests {
         bench.guards.killing.arming.sync {}
     }
 
-    @Test func `a guard that did not answer once is armed on`() async throws {
+    @Test func `a guard that missed one request can still be armed`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
@@ -216,7 +216,7 @@ struct GuardTests {
         }
     }
 
-    @Test func `what comes after a shutdown does not call the guard back`() async throws {
+    @Test func `requests after a shutdown do not reconnect to the guard`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
@@ -224,7 +224,7 @@ struct GuardTests {
             let guardian = try #require(bench.guardProcess)
             let runner = bench.runner
             runner.shutdown()
-            // As when a container ends, or is to be made, while the daemon does.
+            // As when a container ends or is created while the daemon is shutting down.
             #expect(bench.guards.killing.current == nil)
             #expect(throws: RunnerError.self) {
                 try bench.guards.killing.open(isLeaseBound: false)
@@ -237,7 +237,7 @@ struct GuardTests {
         }
     }
 
-    @Test func `a restarted daemon finds the guard and arms it on`() async throws {
+    @Test func `a restarted daemon finds the guard and rearms it`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
@@ -252,21 +252,21 @@ struct GuardTests {
         }
     }
 
-    @Test func `what a program left behind ends with it`() async throws {
+    @Test func `a program's leftover processes end with it`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.create(id, TaskSpec(command: ["sh", "-c", "sleep 1000 & exit 3"]))
             let sandbox = try #require(bench.paths(id).sandbox)
             bench.runner.perform(id, .start)
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 3)))
-            // Its parent may still have to take note of that.
+            // The process may still be a zombie.
             #expect(!RunnerBench.isRunning(sandbox.process))
             #expect(bench.processes(id).isEmpty)
         }
     }
 
     @Test(arguments: [false, true])
-    func `what a program left behind ends with it though it writes without end`(isAway: Bool)
+    func `leftover processes end with the program, even if they keep writing`(isAway: Bool)
         async throws
     {
         try await RunnerBench.run { bench in
@@ -283,21 +283,21 @@ struct GuardTests {
                 try bench.restart()
                 end = try #require(bench.runner.recover().first).state
             }
-            // Its monitor may have found a moment's rest.
+            // The monitor may not have recorded the exit yet.
             if end == .started { end = try await bench.end(of: id) }
             #expect(end == .exited(ExitStatus(code: 3)))
             #expect(bench.processes(id).isEmpty)
         }
     }
 
-    @Test func `what a program left behind ends with it when neither guard nor daemon is there`()
+    @Test func `leftover processes end with the program, even without guard and daemon`()
         async throws
     {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             let script = "sleep 1000 & until [ -e /tmp/go ]; do sleep 0.05; done; exit 3"
             var spec = TaskSpec(command: ["sh", "-c", script])
-            // Such a one outlives the guard.
+            // This policy lets the container outlive the guard.
             spec.onPartition = .wait
             try await bench.start(id, spec)
             let paths = bench.paths(id)
@@ -320,8 +320,8 @@ struct GuardTests {
         }
     }
 
-    /// A runtime that a killed daemon had called may come to its work later.
-    @Test func `what an earlier daemon was about to start nobody starts later`() async throws {
+    /// A runtime process that a killed daemon launched may run late.
+    @Test func `an earlier daemon's pending start cannot start the container later`() async throws {
         try await RunnerBench.run { bench in
             let runner = bench.runner
             if runner.configuration.isRunc {
@@ -342,7 +342,7 @@ struct GuardTests {
         }
     }
 
-    @Test func `orphans are reaped, and init gives nothing away`() async throws {
+    @Test func `orphans are reaped, and init's /proc entries are unreadable`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             // Each subshell leaves an orphan; ps would show those that nobody reaped.
@@ -361,7 +361,7 @@ struct GuardTests {
         }
     }
 
-    /// The guard does so when a daemon dies between the making of a container and its start.
+    /// The guard kills a container if the daemon dies between its creation and its start.
     @Test func `a program that was never started has not failed`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()

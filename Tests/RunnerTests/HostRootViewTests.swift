@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-/// A node answers for system files as a task would see them.
+/// A node reports which system files a task would see.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct HostRootViewTests {
     @Test func `links are followed inside the task's root, and the rest of the host is hidden`()
         async throws

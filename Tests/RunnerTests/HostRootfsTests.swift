@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-/// Which of a host's `/etc` tasks see, shown on hosts that the tests lay out.
+/// Which files of the host's `/etc` a task sees, tested on fake host directories.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct HostRootfsTests {
     private let folder: TemporaryFolder
     private let host: String

@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// What becomes of tar archives that strangers made.
+/// Unpacking of untrusted tar archives.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageArchiveTests {
     /// Unpacks layers into a fresh directory; its path stays valid as long as the folder.
     private func unpack(
@@ -46,7 +46,7 @@ import Testing
         return status
     }
 
-    // MARK: What holds
+    // MARK: What is accepted
 
     @Test func `files, directories and links come as they were, with owner, mode and time`()
         throws
@@ -76,7 +76,7 @@ import Testing
         #expect(Files.isDirectory(root + "/old"))
     }
 
-    @Test func `long names come by pax records, by GNU's, and in two halves`() throws {
+    @Test func `long names are read from pax records and GNU headers`() throws {
         let long = String(repeating: "n", count: 250)
         let (folder, root) = try unpack([
             TarBuilder.archive {
@@ -143,7 +143,7 @@ import Testing
         defer { withExtendedLifetime(folder) {} }
         #expect(Files.text(root + "/file") == "2" && Files.text(root + "/tree") == "2")
         #expect(Files.names(in: root + "/usr/lib") == ["x", "y"])
-        // The link to itself leaves the old content where it is.
+        // A hard link to itself keeps the old content.
         #expect(Files.text(root + "/shared") == "2" && Files.text(root + "/twin") == "1")
     }
 
@@ -158,7 +158,7 @@ import Testing
         defer { withExtendedLifetime(folder) {} }
         #expect(Files.names(in: root) == ["dir"])
         #expect(!LayerUnpacker.isAllowed("trusted.overlay.opaque"))
-        // An overlay in a user namespace keeps its marks there.
+        // In a user namespace, overlayfs keeps its metadata in `user.overlay.*`.
         #expect(!LayerUnpacker.isAllowed("user.overlay.redirect"))
         #expect(LayerUnpacker.isAllowed("user.note"))
         #expect(!LayerUnpacker.isAllowed("security.selinux"))
@@ -168,14 +168,14 @@ import Testing
     // MARK: What is refused
 
     @Test(arguments: ["../x", "a/../../x", "a/..", "..", "/../x", "./../x"])
-    func `a path that leads out is refused`(path: String) async {
+    func `a path that escapes the root is refused`(path: String) async {
         #expect(await code([TarBuilder.archive { $0.file(path, "evil") }]) == .unsafePath)
         #expect(
             await code([TarBuilder.archive { $0.link("x", to: path, isHard: true) }])
                 == .unsafePath)
     }
 
-    @Test func `links lead nowhere but into the root`() throws {
+    @Test func `symlinks resolve only inside the root`() throws {
         let outside = try TemporaryFolder()
         try Files.write(Array("safe".utf8), to: outside.path + "/victim")
         let up = "../../../../../../../../../../../.."
@@ -212,15 +212,15 @@ import Testing
             await code([TarBuilder.archive { $0.link("a", to: "/", isHard: true) }]) == .failed)
     }
 
-    @Test(arguments: [".wh.", ".wh...", ".wh.."]) func `a whiteout of nothing is refused`(
+    @Test(arguments: [".wh.", ".wh...", ".wh.."]) func `a nameless whiteout is refused`(
         name: String
     ) async {
         let lower = TarBuilder.archive { $0.file("a/b", "1") }
         #expect(await code([lower, TarBuilder.archive { $0.file("a/" + name) }]) == .unsafePath)
     }
 
-    @Test func `directories can't be made deeper than paths can say`() async {
-        // Each link shortens the way in: the real path grows without the archive's paths growing.
+    @Test func `directories cannot nest beyond the path length limit`() async {
+        // Symlinks make the real path grow while the archive's paths stay short.
         var builder = TarBuilder()
         let name = String(repeating: "d", count: 90)
         builder.directory("d0/\(name)")
@@ -256,7 +256,7 @@ import Testing
     }
 
     @Test func `records in several headers before one member count together`() async {
-        /// Records that take half of what is allowed, and so many bytes more.
+        /// Pax records of half the size limit, plus `excess` bytes.
         func half(_ excess: Int) -> [(String, String)] {
             let sizeBytes = Int(TarReader.recordsSizeBytesMax) / 2 + excess
             let overhead = "\(sizeBytes) comment=\n".utf8.count
@@ -264,7 +264,7 @@ import Testing
         }
         func archive(excess: Int) -> [UInt8] {
             TarBuilder.archive { builder in
-                // What came before the last member does not count for the next one.
+                // The count restarts for each archive member.
                 for name in ["a", "b"] {
                     builder.records(half(0))
                     builder.records(half(excess))
@@ -276,7 +276,7 @@ import Testing
         #expect(await code([archive(excess: 1)]) == .tooLarge)
     }
 
-    @Test func `what is held of directories until a layer ends is bounded`() async {
+    @Test func `the directory metadata buffered for a layer is bounded`() async {
         func layer(_ names: [String], attribute: String? = nil) -> [UInt8] {
             TarBuilder.archive { builder in
                 if let attribute { builder.records([("SCHILY.xattr.user.a", attribute)]) }
@@ -285,7 +285,7 @@ import Testing
         }
         var limits = ImageLimits()
         limits.directoriesSizeBytesMax = 6
-        // Each layer counts by itself.
+        // The limit applies to each layer separately.
         let fitting = layer(["abc", "def"])
         #expect(await code([fitting, fitting], limits: limits) == nil)
         #expect(await code([layer(["abc", "defg"])], limits: limits) == .tooLarge)
@@ -315,7 +315,7 @@ import Testing
         for length in stride(from: 0, to: good.count - 1_024, by: 100) {
             _ = await code([Array(good.prefix(length))])
         }
-        // One byte of each header, with the checksum mended so that it is looked at.
+        // Corrupt each header byte in turn, and fix the checksum so that the header is parsed.
         for position in 0..<512 {
             for value in [UInt8(0), 0x39, 0x80, 0xFF] {
                 for header in stride(from: 0, to: good.count - 1_024, by: 512) {
@@ -342,12 +342,12 @@ import Testing
     }
 
     @Test(arguments: UInt64(1)...8)
-    func `random damage stays inside the root, and traps nobody`(seed: UInt64) throws {
+    func `random corruption stays inside the root, and never traps`(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let names = ["a", "a/b", "a/..", ".", "a/b/c", ".wh.a", "a/.wh..wh..opq", "l", "l/x"]
         for _ in 0..<40 {
             let folder = try TemporaryFolder()
-            // Should the root not hold, the damage must not leave the test's own folder.
+            // Limit the targets, so that an escape from the root stays inside the test's folder.
             let targets = ["a", "..", "../..", "l", "a/b", folder.path, "."]
             let layers = (0..<3).map { _ in
                 TarBuilder.archive { builder in

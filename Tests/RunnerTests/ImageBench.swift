@@ -19,13 +19,13 @@ final class ImageBench: Sendable {
     }
 
     deinit {
-        // What was put off still writes marks into the directory that goes with the folder.
+        // Wait for deferred work, which writes marker files into the folder being removed.
         for store in [store] + later.withLock({ $0 }) {
             store.sweep.waitUntilEmpty()
         }
     }
 
-    /// Opens the store anew, as a later life of the daemon does.
+    /// Reopens the store, as a restarted daemon does.
     func reopen(clock: (@Sendable () -> Int64)? = nil) throws -> ImageStore {
         let opened =
             if let clock {
@@ -41,7 +41,7 @@ final class ImageBench: Sendable {
 
     var path: String { folder.path }
 
-    /// Writes a file into the bench's directory; its path.
+    /// Writes a file into the bench's directory, and returns its path.
     func file(_ name: String, _ bytes: [UInt8]) throws -> String {
         let path = "\(folder.path)/\(name)"
         if let slash = path.lastIndex(of: "/") {
@@ -51,13 +51,12 @@ final class ImageBench: Sendable {
         return path
     }
 
-    /// Runs a shell command in the bench's directory.
     func shell(_ command: String) throws {
         let result = try Programs.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(command)"])
         guard result.code == 0 else { throw RunnerError("\(command): \(result.output)") }
     }
 
-    /// What is in the store besides the empty directories; for checks that nothing is left behind.
+    /// The paths of all files in the store, for checking that nothing is left behind.
     func contents() -> [String] {
         var found: [String] = []
         var pending = [""]
@@ -74,7 +73,7 @@ final class ImageBench: Sendable {
         return found.sorted()
     }
 
-    /// Writes an image layout with plain layers; its directory.
+    /// Writes an image layout with uncompressed layers, and returns its directory.
     func layout(
         _ folder: String, layers: [[UInt8]], configuration: String = "{}",
         architecture: String = Platform.architecture, contents: [ImageDigest]? = nil,
@@ -190,11 +189,10 @@ func imageFailure(_ body: () async throws -> Void) async -> ImageError.Code? {
     }
 }
 
-/// Makes tar archives as nobody's tar would.
+/// Builds tar archives by hand, including malformed ones.
 struct TarBuilder {
     private(set) var bytes: [UInt8] = []
 
-    /// The whole archive.
     var archive: [UInt8] { bytes + [UInt8](repeating: 0, count: 1_024) }
 
     static func archive(_ build: (inout TarBuilder) -> Void) -> [UInt8] {
@@ -261,7 +259,7 @@ struct TarBuilder {
 }
 
 extension ImageStore {
-    /// Waits until everything that was put off is done.
+    /// Waits until the store's deferred work is done.
     func flushed() async throws {
         try await perform(on: sweep) { () throws(ImageError) in }
     }

@@ -14,7 +14,7 @@ import Testing
         #""platform":{"os":"linux","architecture":"\#(architecture)","variant":"\#(variant)"}"#
     }
 
-    /// As docker 25 and later name an image in what `docker save` writes.
+    /// The annotations with which `docker save` names an image in docker 25 and later.
     private static func saved(_ name: String, _ tag: String) -> String {
         #""annotations":{"io.containerd.image.name":"\#(name):\#(tag)","#
             + #""org.opencontainers.image.ref.name":"\#(tag)"}"#

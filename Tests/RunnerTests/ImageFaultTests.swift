@@ -100,7 +100,7 @@ import Testing
     }
 
     @Test(.needsRoot, arguments: [3, 80])
-    func `an image too large for a disk with room is at fault itself`(mebibytes: Int) async throws {
+    func `an image too large for an empty disk is itself at fault`(mebibytes: Int) async throws {
         let bench = try ImageBench()
         try bench.shell("mkdir small && mount -t tmpfs -o size=\(mebibytes)m tmpfs small")
         defer { umount2("\(bench.path)/small", Int32(MNT_DETACH)) }

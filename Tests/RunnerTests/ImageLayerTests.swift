@@ -17,7 +17,7 @@ import Testing
         return bench.text(try await bench.store.unpack(image), "word")
     }
 
-    /// No padding, half of it, no end blocks, half of one, and one of two.
+    /// Cuts: no padding, partial padding, no end blocks, a partial end block, one of two.
     @Test(arguments: [516, 700, 1_024, 1_200, 1_536])
     func `a layer may end anywhere after its last file's bytes`(length: Int) async throws {
         #expect(try await word([Array(Self.whole.prefix(length))]) == "here")

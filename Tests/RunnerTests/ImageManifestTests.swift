@@ -4,7 +4,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// What is read of the JSON that others wrote.
+/// Parsing of untrusted manifests, indexes and configurations.
 @Suite struct ImageManifestTests {
     static let digest = ImageDigest(of: [1])
     static let ociLayer = "application/vnd.oci.image.layer.v1.tar+gzip"
@@ -32,7 +32,7 @@ import Testing
         let manifest = try ImageManifest(
             Self.manifest(layers: [(Self.ociLayer, 10), (docker, 10)]))
         #expect(manifest.layers.map(\.compression) == [.gzip, .gzip])
-        // Equal blobs are one.
+        // Identical blobs are listed once.
         #expect(manifest.blobs == [BlobDescriptor(digest: Self.digest, sizeBytes: 2)])
     }
 
@@ -72,7 +72,7 @@ import Testing
         #"{"config":{"digest":"\#(digest)","size":1},"layers":[1]}"#,
         #"{"config":{"digest":"\#(digest)","size":1},"layers":[{"mediaType":"text/plain"}]}"#,
         String(repeating: "[", count: 100_000),
-    ]) func `what is no manifest is refused`(text: String) {
+    ]) func `input that is not a manifest is refused`(text: String) {
         let code = code { () throws(ImageError) in _ = try ImageManifest(Array(text.utf8)) }
         #expect(code == .notAnImage)
     }

@@ -5,7 +5,7 @@ import Testing
 @Suite struct ImageNameTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let text: String
-        /// Repository and tag; `nil` for what is no name.
+        /// The repository and tag, or `nil` for an invalid name.
         let expected: (String, String)?
 
         var testDescription: String { "'\(text.prefix(60))'" }
@@ -45,7 +45,7 @@ import Testing
         #expect(ImageName("busybox") == ImageName("busybox:latest"))
     }
 
-    @Test func `a reference may name a digest, and then goes by it`() {
+    @Test func `a digest in a reference takes precedence over the tag`() {
         let digest = ImageDigest(of: [])
         let text = "host.example:1/a:b@\(digest)"
         #expect(RegistryReference(text)?.name == ImageName("host.example:1/a@\(digest)"))

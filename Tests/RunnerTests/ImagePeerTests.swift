@@ -13,7 +13,7 @@ import Testing
         $0.file("tool", String(repeating: "x", count: 100_000))
     }
 
-    /// Brings what is missing of an image over, in pieces.
+    /// Copies the missing parts of an image between stores, in pieces.
     private func copy(
         _ image: ImageDigest, from giver: ImageStore, to taker: ImageStore, piece: Int = 10_000
     ) async throws {
@@ -44,7 +44,7 @@ import Testing
         #expect(Files.names(in: taker.store.directory + "/incoming").isEmpty)
     }
 
-    @Test func `a blob goes on where the last writer stopped`() async throws {
+    @Test func `a blob transfer resumes where the last writer stopped`() async throws {
         let giver = try ImageBench()
         let taker = try ImageBench()
         let image = try await giver.image("a", layers: [Self.layer])
@@ -67,7 +67,7 @@ import Testing
         #expect(await imageFailure { try await second.append([1]) } == .failed)
     }
 
-    @Test func `what is not announced, or is something else, is thrown away`() async throws {
+    @Test func `unannounced or mismatching manifests and blobs are discarded`() async throws {
         let giver = try ImageBench()
         let taker = try ImageBench()
         let image = try await giver.image("a", layers: [Self.layer])
@@ -107,7 +107,7 @@ import Testing
         #expect(await imageFailure { _ = try await taker.store.unpack(image) } == .incomplete)
     }
 
-    @Test func `a blob that can't be begun takes nobody else's hold on its image`() async throws {
+    @Test func `a writer that fails to open releases no other hold on its image`() async throws {
         let giver = try ImageBench()
         let taker = try ImageBench()
         let image = try await giver.image("a", layers: [Self.layer])
@@ -121,7 +121,7 @@ import Testing
         #expect(taker.store.holds == [image: 1])
     }
 
-    @Test func `a half blob does not outlive the process`() async throws {
+    @Test func `a partial blob is removed on restart`() async throws {
         let giver = try ImageBench()
         let taker = try ImageBench()
         let image = try await giver.image("a", layers: [Self.layer])
@@ -156,12 +156,12 @@ import Testing
         try Files.write(large, to: "\(store.directory)/blobs/sha256/\(blob.hex)")
         #expect(
             try await store.read(blob, offset: 0, count: .max).count == ImageStore.readSizeBytesMax)
-        // A peer that complains has it hashed.
+        // A peer's complaint makes the store verify the blob's hash.
         #expect(await imageFailure { try await store.verify(blob) } == .corrupt)
         #expect(try await store.missingBlobs(of: image).map(\.digest) == [blob])
     }
 
-    @Test func `no more blobs come at a time than the bound`() async throws {
+    @Test func `concurrent incoming blobs are limited`() async throws {
         var limits = ImageLimits()
         limits.writersMax = 1
         let giver = try ImageBench()

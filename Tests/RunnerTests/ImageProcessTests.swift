@@ -2,7 +2,6 @@ import Model
 import Runner
 import Testing
 
-/// What becomes of an image's defaults and a task's wishes.
 @Suite struct ImageProcessTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let testDescription: String
@@ -52,7 +51,7 @@ import Testing
         #expect(process?.arguments == row.expected)
     }
 
-    @Test func `each setting of the environment stands once, the task's last word`() throws {
+    @Test func `each variable appears once, and the task's last value wins`() throws {
         var image = ImageConfiguration()
         image.environment = ["A=1", "PATH=/opt", "B=2", "=odd"]
         var task = ProcessOverrides(command: ["x"])

@@ -5,7 +5,6 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// Images out of a real registry.
 @Suite(
     .sharesCore, .serialized,
     .enabled(
@@ -125,7 +124,7 @@ struct ImagePullTests {
             registry.reference("tool:1"), access: registry.access)
         let root = try await bench.store.unpack(pulled)
         #expect(bench.text(root, "here") == "yes")
-        // The same without a registry, which has the layers compressed.
+        // Importing the layout directly selects the same image; only a registry compresses layers.
         let imported = try await bench.store.import(layout, as: imageName("tool"))
         #expect(bench.text(try await bench.store.unpack(imported), "here") == "yes")
     }

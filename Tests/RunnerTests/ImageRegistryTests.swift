@@ -138,7 +138,7 @@ struct ImageRegistryTests {
         #expect(try bench.reopen().resolve(pinned) != nil)
     }
 
-    @Test func `a second pull downloads no layer again, and says how far it is`() async throws {
+    @Test func `a second pull downloads no layer again, and reports progress`() async throws {
         let (bench, layout) = try bench()
         let registry = try ScriptedRegistry(layout)
         let events = Events()

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// What goes, and what stays.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageRemovalTests {
-    /// A clock that tests move.
     final class Clock: Sendable {
         private let seconds = Mutex(1_000)
         func advance(by seconds: Int = 100) { self.seconds.withLock { $0 += seconds } }
@@ -33,7 +31,7 @@ import Testing
         return (bench, store, images)
     }
 
-    @Test func `the longest unused go first, and take only what nobody else needs`() async throws {
+    @Test func `the least recently used images go first, and shared layers stay`() async throws {
         let clock = Clock()
         let (bench, store, images) = try await bench(clock)
         defer { withExtendedLifetime(bench) {} }
@@ -108,11 +106,11 @@ import Testing
             try await writer.append([1])
         }
         #expect(try await taker.store.prune(keeping: [], limitBytes: 0).images == [image])
-        // What had come of it goes with it.
+        // The partial blob is removed with the image.
         #expect(Files.names(in: taker.store.directory + "/incoming").isEmpty)
     }
 
-    @Test func `who is about to use an image can hold it`() async throws {
+    @Test func `a held image is not pruned`() async throws {
         let bench = try ImageBench()
         let image = try await bench.image("a", layers: [layer("a")])
         try await bench.store.hold(image)
@@ -126,7 +124,7 @@ import Testing
     }
 
     @Test(arguments: [(4_096, nil), (4_097, ImageError.Code.tooLarge)])
-    func `what is sent has a bound, and is gone afterwards`(
+    func `an upload is limited in size, and removed afterwards`(
         size: Int, refusal: ImageError.Code?
     ) async throws {
         let bench = try ImageBench()
@@ -144,7 +142,7 @@ import Testing
         #expect(Files.names(in: bench.store.directory + "/work").isEmpty)
     }
 
-    @Test func `removing, unpacking and importing at the same time end in one of two ways`()
+    @Test func `an unpack that races with removal and import succeeds or finds no image`()
         async throws
     {
         let bench = try ImageBench()
@@ -157,7 +155,7 @@ import Testing
                     _ = try await bench.store.prune(keeping: [], limitBytes: 0)
                 }
                 group.addTask {
-                    // An import under way is whole when it ends, or its image was removed since.
+                    // The import must succeed, even if its image is pruned right afterwards.
                     _ = try await bench.store.import(layout, as: name)
                 }
                 group.addTask {

@@ -4,22 +4,23 @@ import Model
 @testable import Runner
 @testable import Stores
 
-/// What only tests ask.
+/// Operations that only tests need.
 extension ImageStore {
-    /// Gives an image a name, on disk when this returns; the name is taken from whatever had it.
+    /// Names an image durably, moving the name from any other image.
     ///
-    /// - Throws: `.notFound` for an image that is not here, `.tooLarge` when there are too many names.
+    /// - Throws: `.notFound` for an image that is not here, `.tooLarge` when there are too many
+    ///   names.
     func setName(_ name: ImageName, to image: ImageDigest) async throws(ImageError) {
         try await withCatalog { (catalog) throws(ImageError) in try catalog.setName(name, to: image)
         }
     }
 
-    /// Notes that an image is used; cheap: on disk at most once a minute.
+    /// Marks an image as used, writing to disk at most once a minute.
     func touch(_ image: ImageDigest) async throws(ImageError) {
         try await withCatalog { $0.touch(image) }
     }
 
-    /// What a name stands for; `nil` when there is no such name.
+    /// The image with this name, or `nil` if there is none.
     func resolve(_ name: ImageName) -> ImageDigest? {
         lock.withLock { catalog.names[name] }
     }

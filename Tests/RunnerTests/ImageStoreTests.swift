@@ -7,7 +7,6 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// Images come in, are unpacked, and go.
 @Suite(.sharesCore, .needs("zstd", "xz"), .timeLimit(.minutes(30))) struct ImageStoreTests {
     static let small = TarBuilder.archive {
         $0.directory("./")
@@ -149,7 +148,7 @@ import Testing
 
     // MARK: Unpacking
 
-    @Test func `everybody who asks at once gets the one directory`() async throws {
+    @Test func `concurrent unpacks of an image share one directory`() async throws {
         let bench = try ImageBench()
         let image = try await bench.image("a", layers: [Self.small, Self.small])
         let roots = try await withThrowingTaskGroup(of: String.self) { group in
@@ -181,7 +180,7 @@ import Testing
         _ = try await bench.store.unpack(image)
     }
 
-    @Test func `an image whose layer is not what it says is refused, and its blob stays`()
+    @Test func `an image with a wrong layer digest is refused, and its blob stays`()
         async throws
     {
         let bench = try ImageBench()
@@ -224,9 +223,9 @@ import Testing
                 == .notAnImage)
     }
 
-    // MARK: Lives
+    // MARK: Restarts
 
-    @Test func `another life finds what was finished, and removes what was not`() async throws {
+    @Test func `a reopened store keeps finished work, and removes unfinished work`() async throws {
         let bench = try ImageBench()
         let image = try await bench.image("a", layers: [Self.small])
         let root = try await bench.store.unpack(image)
@@ -247,24 +246,24 @@ import Testing
             bench.contents().filter { !$0.hasPrefix("/unpacked/\(image.hex)") }.count == 3 + 1 + 1)
     }
 
-    @Test func `what may not be on disk does not outlive the boot`() async throws {
+    @Test func `an unflushed unpacked image is discarded after a reboot`() async throws {
         let bench = try ImageBench()
         let image = try await bench.image("a", layers: [Self.small])
         _ = try await bench.store.unpack(image)
         try await bench.store.flushed()
         let unpacked = "\(bench.store.directory)/unpacked/\(image.hex)"
         #expect(Files.names(in: unpacked) == ["boot", "flushed", "rootfs", "size"])
-        // Flushed: whatever the boot.
+        // A flushed image survives a reboot.
         try Files.write(Array("another".utf8), to: unpacked + "/boot")
         _ = try bench.reopen()
         #expect(Files.isDirectory(unpacked))
-        // The daemon was started anew, the machine was not; it is flushed now.
+        // After a daemon restart without a reboot, an unflushed image is kept and flushed.
         Files.remove(unpacked + "/flushed")
         try Files.write(Array(Files.bootID.utf8), to: unpacked + "/boot")
         let second = try bench.reopen()
         try await second.flushed()
         #expect(Files.exists(unpacked + "/flushed"))
-        // The machine was.
+        // After a reboot, an unflushed image is discarded.
         Files.remove(unpacked + "/flushed")
         try Files.write(Array("another".utf8), to: unpacked + "/boot")
         let third = try bench.reopen()
@@ -273,7 +272,7 @@ import Testing
         #expect(bench.text(root, "bin/tool") == "tool")
     }
 
-    @Test func `a manifest that is lost is said, with its name`() async throws {
+    @Test func `a corrupt manifest is reported, and its name is dropped`() async throws {
         let bench = try ImageBench()
         let image = try await bench.image("a", layers: [Self.small])
         try bench.shell("echo damaged > store/blobs/sha256/\(image.hex)")
@@ -342,7 +341,7 @@ import Testing
     }
 
     @Test(.needsRoot)
-    func `a full disk is said to be that, and nothing stays`() async throws {
+    func `a full disk is reported as such, and nothing is left behind`() async throws {
         let bench = try ImageBench()
         try bench.shell("mkdir small && mount -t tmpfs -o size=3m tmpfs small")
         defer { umount2("\(bench.path)/small", Int32(MNT_DETACH)) }
@@ -352,7 +351,7 @@ import Testing
             await imageFailure {
                 _ = try await store.import("\(bench.path)/large.tar", as: imageName("a"))
             } == .noSpace)
-        // What fits packed, and not unpacked.
+        // An image that fits compressed, but not unpacked.
         try bench.shell("head -c 8000000 /dev/zero > large && tar -czf large.tgz large")
         let image = try await store.import("\(bench.path)/large.tgz", as: imageName("a"))
         #expect(await imageFailure { _ = try await store.unpack(image) } == .noSpace)
@@ -361,7 +360,7 @@ import Testing
         #expect(try await store.missingBlobs(of: image).isEmpty)
     }
 
-    @Test func `a tool ends with those that it started`() async throws {
+    @Test func `stopping a tool also stops its children`() async throws {
         let folder = try TemporaryFolder()
         let mark = "\(folder.path)/pid"
         let tool = try Invocation(
@@ -371,11 +370,11 @@ import Testing
         func state(_ id: pid_t) -> String { Files.text("/proc/\(id)/stat") ?? "" }
         try await eventually("the child runs") { child() != nil }
         let sleeper = try #require(child())
-        // Until it is replaced, it is its parent's copy.
+        // Until its exec, the child still has the shell's name.
         let first = state(sleeper)
         #expect(first.contains("(sleep)") || first.contains("(sh)"))
         #expect(tool.stopGroup().code == 137)
-        // Whoever inherits it reaps it in its own time.
+        // The orphan may stay a zombie until its new parent reaps it.
         try await eventually("the child has ended") {
             state(sleeper).isEmpty || state(sleeper).contains(") Z")
         }

@@ -5,7 +5,6 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// The users of an image, in the files that a container itself would read.
 @Suite struct ImageUserTests {
     static let passwd = """
         root:x:0:0:root:/root:/bin/sh

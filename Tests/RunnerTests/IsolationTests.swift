@@ -53,9 +53,10 @@ struct IsolationTests {
         private static let (keyctl, bpf) = (250, 321)
     #endif
 
-    /// What an ordinary task sees; podman's defaults give the same, and keyrings besides.
+    /// What a default task sees; podman's defaults give the same, plus keyrings.
     ///
-    /// A user namespace of its own gives nothing outside of it, and sandboxes of browsers need one.
+    /// Creating a user namespace is allowed: it grants nothing outside, and browser sandboxes need
+    /// it.
     private static let expected = """
         CapInh: 0000000000000000
         CapPrm: 00000000800405fb
@@ -92,7 +93,7 @@ struct IsolationTests {
         try await RunnerBench.run { bench in
             let lines = try await lines(TaskSpec(command: ["sh", "-c", Self.look]), bench)
             var expected = Self.expected
-            // runc links to the kernel's memory, which is masked, only where that can be seen.
+            // runc creates /dev/core only if /proc/kcore is visible, and that is masked.
             if bench.runner.configuration.isRunc {
                 expected = expected.replacingOccurrences(of: "devices: core", with: "devices:")
             }
@@ -160,7 +161,7 @@ struct IsolationTests {
         }
     }
 
-    @Test func `the node's network is the task's where that is allowed`() async throws {
+    @Test func `a task can use the host network if the node allows it`() async throws {
         try await RunnerBench.run {
             $0.allowsHostNetwork = true
         } _: { bench in
@@ -175,7 +176,7 @@ struct IsolationTests {
         }
     }
 
-    @Test func `a task that may trace finds nothing in its first process`() async throws {
+    @Test func `a task with CAP_SYS_PTRACE gains nothing from its init process`() async throws {
         try await RunnerBench.run {
             $0.capabilitiesAllowed = ["CAP_SYS_PTRACE"]
         } _: { bench in

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// Limits hold, are read back, and what was used is known at the end.
+/// Resource limits are enforced and verified, and usage is reported at exit.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct LimitTests {
     @Test func `the kernel has the limits that were asked for`() async throws {
@@ -19,14 +19,14 @@ struct LimitTests {
             let group = bench.paths(id).group
             let cgroups = bench.cgroups
             #expect(cgroups.memoryLimit(of: group) == 48 << 20)
-            // One is for the program's parent.
+            // The extra PID is for the program's parent.
             #expect(cgroups.pidsLimit(of: group) == 17 + 1)
             #expect(cgroups.cpuLimit(of: group) == 250)
             if cgroups.countsSwap { #expect(cgroups.memoryAndSwapLimit(of: group) == 48 << 20) }
         }
     }
 
-    @Test func `a limit on disk space is refused where none can be, or it is said`() async throws {
+    @Test func `a disk limit without quotas is refused, or noted under best effort`() async throws {
         try await RunnerBench.run { bench in
             try #require(!bench.runner.limitsDisk, "this machine has project quotas")
             var spec = TaskSpec(command: ["true"])
@@ -41,7 +41,7 @@ struct LimitTests {
         }
     }
 
-    /// Makes a runtime that takes less care of limits than it is told.
+    /// Creates a runtime wrapper that applies looser limits than requested.
     private func carelessRuntime(in folder: String) throws -> String {
         let script = """
             #!/bin/sh
@@ -60,7 +60,7 @@ struct LimitTests {
         return folder + "/runtime"
     }
 
-    @Test func `limits that the kernel did not take are refused, or it is said`() async throws {
+    @Test func `unapplied limits are refused, or noted under best effort`() async throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-limit-\(UUID().uuidString)"
         defer { Files.remove(folder) }
@@ -211,7 +211,7 @@ struct LimitTests {
     }
 
     @Test(arguments: [(2, false), (20, true)])
-    func `a process that the limit has refused is remarked on`(count: Int, isRefused: Bool)
+    func `hitting the process limit adds a remark to the outputs`(count: Int, isRefused: Bool)
         async throws
     {
         try await RunnerBench.run { bench in
@@ -244,7 +244,7 @@ struct LimitTests {
         }
     }
 
-    @Test func `what was used while no runner looked is known to the next one`() async throws {
+    @Test func `usage while the runner was down is reported by the next runner`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sh", "-c", "sleep 0.5; exit 4"]))

@@ -6,10 +6,10 @@ import Testing
 
 @testable import Runner
 
-/// Desks of real containers are stored file by file, and nothing half-written is among the files.
+/// Live sync stores a real container's files one by one, and never a half-written file.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct LiveSyncTests {
-    /// A desk whose script stops at each `pause N` until the test lets it go.
+    /// A live-sync task whose script blocks at each `pause N` until the test resumes it.
     private struct Job {
         let bench: RunnerBench
         let id: ContainerID
@@ -39,7 +39,7 @@ struct LiveSyncTests {
             try await bench.start(id, spec)
         }
 
-        /// Lets it go on to a pause.
+        /// Resumes the script, and waits until it reaches this pause.
         func reach(_ pause: Int) async throws {
             let gate = "\(bench.folder)/allowed/\(id)"
             try Files.write([], to: "\(gate)/go\(pause - 1)")
@@ -66,7 +66,7 @@ struct LiveSyncTests {
             throw RunnerError("nothing was stored: \(result)")
         }
 
-        /// Stops it as a drain does, once the runner knows that these files are open.
+        /// Stops the task as a drain does, once the runner has seen these files open.
         func stop(open: Set<String>) async throws {
             let folder = try #require(CheckpointFolder(in: bench.paths(id).work))
             try await eventually("open files") {
@@ -82,7 +82,7 @@ struct LiveSyncTests {
         }
     }
 
-    /// Says that a tree lacks the last changes to `model`.
+    /// The marker for a tree that lacks the last changes to `model`.
     private static let mark = ".magpie/unfinished/model="
 
     @Test(arguments: [false, true])
@@ -110,7 +110,7 @@ struct LiveSyncTests {
             try await job.reach(3)
             try bench.restart()
             _ = bench.runner.recover()
-            // The core names no tree while one waits for its copy.
+            // The core passes no previous tree while the last one is still being copied.
             let second = try await job.tree(after: nil)
             #expect(try job.files(second) == marks + ["db=1", "nb=2", "plot.png=1"])
             #expect(try await job.store(after: second) == .unchanged)
@@ -120,7 +120,7 @@ struct LiveSyncTests {
         }
     }
 
-    @Test func `a file that changes between two looks is busy`() async throws {
+    @Test func `a file that changes between two scans is busy`() async throws {
         try await RunnerBench.run { bench in
             let job = try await Job(
                 bench,
@@ -152,7 +152,7 @@ struct LiveSyncTests {
     }
 
     @Test(arguments: [CheckpointRequest.Occasion.killed, .failed, .exited])
-    func `a stop takes the last save, and what was open only from a program that ended well`(
+    func `a stop stores the last save, and open files only after a clean exit`(
         occasion: CheckpointRequest.Occasion
     ) async throws {
         try await RunnerBench.run { bench in
@@ -181,7 +181,7 @@ struct LiveSyncTests {
             let first = try await job.tree()
             try Files.write([], to: "\(bench.folder)/allowed/\(job.id)/go1")
             _ = try await bench.end(of: job.id)
-            // From here, so that it is close to the exit however slow the machine is.
+            // Write from the test, so that the write is close to the exit even on a slow machine.
             try Files.write(text: "half", to: bench.paths(job.id).work.root + "/model")
             #expect(
                 try job.files(await job.tree(.killed, after: first)) == [
@@ -203,7 +203,7 @@ struct LiveSyncTests {
         }
     }
 
-    @Test func `a named folder that was cut short keeps its last whole state, and that is said`()
+    @Test func `a named folder cut off mid-save keeps its last whole state, with a remark`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -224,10 +224,10 @@ struct LiveSyncTests {
         }
     }
 
-    @Test func `a named folder that never rests stays whole, and is reported`() async throws {
+    @Test func `a named folder that is never quiet stays whole, and is reported`() async throws {
         try await RunnerBench.run { bench in
             let start = try bench.upload("mkdir ckpt; echo 1 | tee ckpt/a >ckpt/b")
-            // A file that is opened anew all the time never becomes a log.
+            // A file that is constantly reopened is never classified as a log.
             let script = """
                 exec 3>ckpt/b; echo 2 | tee nb ckpt/a; touch /gate/at1
                 while :; do exec 4>ckpt/next; mv ckpt/next ckpt/b; exec 3>&4; sleep 0.05; done

@@ -52,7 +52,7 @@ import Testing
         var copy = LogCopy(excerpts: [])
         copy.append(chunk(0, 30))
         copy.append(chunk(30, 50))
-        // The answer was lost: it comes again, and goes farther.
+        // After a lost reply, the retry overlaps the earlier excerpt and extends it.
         copy.append(chunk(20, 70, isEnd: true))
         var seen: [String] = []
         var place = LogCursor.beginning
@@ -66,7 +66,7 @@ import Testing
         #expect(seen == ["10", "20", "30", "40", "50", "60", "70"])
     }
 
-    @Test func `a reader that comes from the log itself goes on where it was`() {
+    @Test func `a reader that switches from the log to its copy keeps its position`() {
         let copy = LogCopy(excerpts: [chunk(0, 30), chunk(30, 60)])
         let place = LogCursor(segment: 0, offset: 40)
         #expect(lines(copy.read(from: .at(place))) == ["50", "60"])
@@ -86,7 +86,7 @@ import Testing
         #expect(lines(copy.read(from: .lastLines(2, of: nil))) == ["50", "60"])
         #expect(lines(copy.read(from: .lastLines(0, of: nil))) == [])
         #expect(lines(copy.read(from: .lastLines(99, of: nil))) == ["10", "20", "30"])
-        // Lines of the other stream are let through, and dropped by who asked.
+        // Lines of the other stream are returned too; the caller filters them out.
         #expect(lines(copy.read(from: .lastLines(1, of: .stdout))) == ["40", "50", "60"])
         #expect(LogCopy(excerpts: []).read(from: .lastLines(1, of: nil)) == nil)
     }
@@ -151,13 +151,13 @@ import Testing
         }
     }
 
-    @Test func `copies are those of a task's last attempts, and go with the last`() async throws {
+    @Test func `only the last attempts' copies stay, until the last is removed`() async throws {
         try await withStore { folder, store in
             let ids = (1...RetainedLogs.attemptsMax + 1).map { container(1, attempt: $0) }
             store.keep(chunk(0, 10), of: container(2))
             for id in ids.dropLast() { store.keep(chunk(0, 10), of: id) }
             #expect(await read(store, ids[0]) != nil)
-            // One more, after a restart.
+            // Add one more attempt after a restart.
             let later = LogCopyStore(directory: folder)
             later.keep(chunk(0, 10), of: ids[ids.count - 1])
             #expect(await read(later, ids[0]) == nil)

@@ -3,7 +3,6 @@ import Testing
 
 @testable import Runner
 
-/// Whose reading keeps how much of a log.
 @Suite struct LogFollowerTests {
     private let start = ContinuousClock.now
     private let id = ContainerID(
@@ -19,7 +18,7 @@ import Testing
         var followers = LogFollowers()
         #expect(followers.place(in: id, at: start) == nil)
         followers.read(chunk(0, 2), of: id, from: .at(place(0)), at: start)
-        // The answer may have been lost.
+        // The position does not advance yet, since the reply may have been lost.
         #expect(followers.place(in: id, at: start) == place(0))
         followers.read(chunk(0, 2), of: id, from: .at(place(0)), at: start)
         followers.read(chunk(2, 3), of: id, from: .at(place(2)), at: start)
@@ -34,7 +33,7 @@ import Testing
         followers.expect(in: id, at: start)
         #expect(followers.expire(at: start) == [])
         followers.note(id, isLarge: true)
-        // Also when nobody reads it any more: that is when it has to be trimmed.
+        // A large log is revisited even without readers: that is when it must be trimmed.
         let end = start + LogFollowers.delayMax
         #expect(followers.expire(at: end) == [id])
         #expect(followers.expire(at: end) == [id])
@@ -59,19 +58,19 @@ import Testing
         #expect(followers.place(in: id, at: start) == nil)
     }
 
-    @Test func `whoever had a program run has some time to come`() {
+    @Test func `a new log is retained for a while for its first reader`() {
         var followers = LogFollowers()
         followers.expect(in: id, at: start)
         let end = start + LogFollowers.delayMax
         #expect(followers.place(in: id, at: end - .nanoseconds(1)) == .beginning)
         #expect(followers.place(in: id, at: end) == nil)
-        // He has come: nobody else is waited for.
+        // Once the first reader arrives, only its position counts.
         followers.read(chunk(0, 1), of: id, from: .at(.beginning), at: start)
         followers.read(chunk(1, 2), of: id, from: .at(place(1)), at: start)
         #expect(followers.place(in: id, at: start) == place(1))
     }
 
-    @Test func `copies keep nothing, and no more readers count than may`() {
+    @Test func `reads for log copies retain nothing, and tracked readers are limited`() {
         var followers = LogFollowers()
         followers.read(chunk(0, 1), of: id, from: .newest(after: .beginning), at: start)
         #expect(followers.place(in: id, at: start) == nil)

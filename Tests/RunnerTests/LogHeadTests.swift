@@ -20,7 +20,7 @@ struct LogHeadTests {
         try Files.write(Array(records.joined().utf8), to: path)
     }
 
-    /// What a reader gets who stops at the first excerpt without output, as those do that do not follow.
+    /// Reads until the first empty excerpt, as a reader that does not follow the log would.
     private func words(from start: LogStart, _ read: (LogStart) async -> LogChunk?) async throws
         -> [String]
     {
@@ -76,7 +76,7 @@ struct LogHeadTests {
                 let head = (0..<15).map { "\($0)" } + (tag == "P" ? ["", note] : [note])
                 #expect(all == head + ["gap"] + end)
                 #expect(end.count > 150)
-                // Readers that were overtaken, behind the note or within it.
+                // Readers whose position was trimmed away, after the truncation note or inside it.
                 let overtaken = LogCursor(segment: 0, offset: 20 << 10)
                 #expect(try await words(from: .at(overtaken), read) == ["gap"] + end)
                 let inNote = await read(.at(LogCursor(segment: 0, offset: (15 << 10) + 200)))
@@ -88,7 +88,7 @@ struct LogHeadTests {
         }
     }
 
-    @Test func `a log that an earlier release has trimmed is trimmed on without a note`()
+    @Test func `a log trimmed by an earlier release is trimmed further without a note`()
         async throws
     {
         try await RunnerBench.run {

@@ -83,7 +83,7 @@ import Testing
         }
     }
 
-    @Test func `the end is told once everything was read, rotated or not`() throws {
+    @Test func `the end is reported once everything was read, rotated or not`() throws {
         try withFolder { folder in
             let reader = LogReader(directory: folder)
             try write(line("1"), to: folder + "/log.0")
@@ -108,7 +108,7 @@ import Testing
     }
 
     @Test(arguments: [1 << 40, UInt64(Int64.max), UInt64(Int64.max) + 1, UInt64.max])
-    func `behind a segment's end is nothing, however far behind`(offset: UInt64) throws {
+    func `a read past a segment's end finds nothing in it, at any offset`(offset: UInt64) throws {
         try withFolder { folder in
             try write(line("1"), to: folder + "/log.0")
             try write(line("2"), to: folder + "/log")
@@ -125,7 +125,7 @@ import Testing
     }
 
     @Test(arguments: ["", "x", "a b c", "2026 stdout", "\u{0} \u{0} \u{0}"])
-    func `what is no line of a log is passed over`(text: String) throws {
+    func `malformed log lines are skipped`(text: String) throws {
         try withFolder { folder in
             try write(text + "\n", line("after"), to: folder + "/log")
             let chunk = LogReader(directory: folder).read(from: .at(.beginning))
@@ -141,7 +141,7 @@ import Testing
         #expect(LogTime.parse("nonsense") == WallTime(milliseconds: 0))
     }
 
-    @Test func `whoever was overtaken by rotation is told of the gap`() throws {
+    @Test func `a reader that rotation has overtaken sees a gap`() throws {
         try withFolder { folder in
             try write(line("1"), line("2"), to: folder + "/log")
             let reader = LogReader(directory: folder)
@@ -150,7 +150,7 @@ import Testing
             try FileManager.default.moveItem(atPath: folder + "/log", toPath: folder + "/log.0")
             try write(line("3"), to: folder + "/log.1")
             try write(line("4"), to: folder + "/log")
-            // Segment by segment nothing is missing.
+            // Reading one segment after another shows no gap.
             let second = reader.read(from: .at(first.next))
             #expect(second.entries.map(\.text) == ["3\n"])
             #expect(!second.hasGap(after: .at(first.next)))

@@ -1,7 +1,6 @@
 import Runner
 import Testing
 
-/// What a Slurm allocation leaves a node of its machine.
 @Suite struct MachineShareTests {
     private let whole = MachineShare(environment: [:])
 

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Runner
 
-/// What a node makes of the kernel's figures under cgroup v2.
+/// How a node derives peak memory from cgroup v2 counters.
 @Suite struct MemoryPeakTests {
     /// Each reading has anonymous memory, shared memory and cache, and then perhaps the kernel's peak.
     @Test(

@@ -133,7 +133,7 @@ struct MountedInputTests {
         }
     }
 
-    @Test func `what a killed daemon or an earlier boot has left is never used`() async throws {
+    @Test func `inputs left by a killed daemon or an earlier boot are never used`() async throws {
         try await RunnerBench.run { bench in
             let spec = bench.task("cat main", inputs: try bench.upload(Self.project))
             let top = UnpackedTrees.directory(in: bench.folder)

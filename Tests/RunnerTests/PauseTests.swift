@@ -7,7 +7,7 @@ import Testing
 
 @testable import Runner
 
-/// The guard that freezes containers, where the other one kills them.
+/// Tests of the guard that freezes containers instead of killing them.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct PauseTests {
     /// A container whose two processes append to a file as fast as they can.
@@ -35,7 +35,7 @@ struct PauseTests {
             try await eventually("the program writes") { size > before }
         }
 
-        /// Lets the lease end; returns what has been written by the time that all stands still.
+        /// Ends the lease, and returns the file's size once the container is frozen.
         func freeze(in bench: RunnerBench) async throws -> UInt64 {
             bench.arm(for: PauseNews.lead + .milliseconds(200))
             return try await stands(in: bench)
@@ -64,7 +64,7 @@ struct PauseTests {
         }
     }
 
-    @Test func `the lease's end freezes what pauses and kills the rest, and only a resume thaws`()
+    @Test func `lease expiry freezes pausable tasks and kills the rest, and only a resume thaws`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -149,7 +149,7 @@ struct PauseTests {
         }
     }
 
-    /// As on NFS: the kernel never reports such a group as frozen.
+    /// As with a hung NFS mount, the kernel never reports the cgroup as frozen.
     @Test(.needs("mkfs.ext4", "fsfreeze"))
     func `a program that hangs on its disk is paused, and not killed`() async throws {
         try await RunnerBench.run { bench in

@@ -6,14 +6,14 @@ import Testing
 
 @testable import Runner
 
-/// The one that is installed, or that `MAGPIE_TEST_PODMAN` names.
+/// Locates podman: `MAGPIE_TEST_PODMAN`, or else the installed program.
 enum Podman {
     static let path: String? =
         ProcessInfo.processInfo.environment["MAGPIE_TEST_PODMAN"]
         ?? (try? Programs.find("podman", package: "podman"))
 }
 
-/// What our tasks see, beside what podman's see on the same machine.
+/// Compares what our tasks see with what podman's containers see on the same machine.
 @Suite(
     .sharesCore, .serialized, .needsContainers,
     .enabled(
@@ -21,7 +21,7 @@ enum Podman {
         "podman is not installed: isolation is checked, but compared with nobody's"),
     .timeLimit(.minutes(30)))
 struct PodmanTests {
-    /// Lines that say who somebody is, and not what is open to him.
+    /// Prefixes of lines that describe the container rather than its privileges.
     private static let names = ["init: ", "processes: ", "mount ", "masked "]
 
     private func openings(_ text: String) -> Set<String> {
@@ -34,10 +34,10 @@ struct PodmanTests {
         _ script: String, root: String, _ bench: RunnerBench
     ) throws -> String {
         let podman = try #require(Podman.path)
-        // podman takes no longer path than 50 characters.
+        // podman limits this path to 50 characters.
         let run = "/run/magpie-podman-\(getpid())"
         defer { Files.remove(run) }
-        // Its own defaults are higher than what some machines let root set.
+        // podman's default ulimits are higher than some machines let root set.
         var arguments: [String] = []
         if let hidden = bench.cgroups.hidden { arguments += ["--hide", hidden] }
         arguments += [
@@ -53,7 +53,7 @@ struct PodmanTests {
         return result.output
     }
 
-    @Test func `a task has no more open to it than under podman`() async throws {
+    @Test func `a task has no more access than under podman`() async throws {
         try await RunnerBench.run { bench in
             let root = try bench.hostLikeRoot()
             for directory in ["mnt", "proc", "sys", "dev", "run", "root", "var/tmp"] {
@@ -66,7 +66,7 @@ struct PodmanTests {
             let theirs = openings(try underPodman(IsolationTests.look, root: root, bench))
             print("ours alone: \(ours.subtracting(theirs).sorted())")
             print("podman's alone: \(theirs.subtracting(ours).sorted())")
-            // Where we differ, we are the stricter ones.
+            // Where the two differ, Magpie is stricter.
             let stricter: Set = ["NoNewPrivs: 1", "keyctl: refused"]
             #expect(ours.subtracting(theirs).subtracting(stricter) == [])
         }

@@ -63,7 +63,7 @@ struct ProcessTests {
         }
     }
 
-    @Test func `a task has the machine's name that it asked for`() async throws {
+    @Test func `a task has the hostname that it asked for`() async throws {
         try await RunnerBench.run { bench in
             var spec = TaskSpec(command: ["sh", "-c", "echo $(uname -n) $HOSTNAME"])
             let text = try await bench.output(spec)
@@ -115,7 +115,7 @@ struct ProcessTests {
         }
     }
 
-    @Test func `a root file system can be shut`() async throws {
+    @Test func `a root file system can be read-only`() async throws {
         try await RunnerBench.run { bench in
             var spec = TaskSpec(
                 command: ["sh", "-c", "echo x > /tmp/file && echo x 2>/dev/null > /home/file"])
@@ -129,7 +129,7 @@ struct ProcessTests {
         }
     }
 
-    @Test func `limits of the process's own arrive, and none above the node's`() async throws {
+    @Test func `ulimits are applied, and cannot exceed the node's`() async throws {
         try await RunnerBench.run { bench in
             var spec = TaskSpec(command: ["sh", "-c", "ulimit -Sn; ulimit -Hn; ulimit -Hc"])
             spec.options.ulimits = [
@@ -150,7 +150,7 @@ struct ProcessTests {
 }
 
 extension RunnerBench {
-    /// What a task that must succeed wrote to its standard output.
+    /// Runs a task that must succeed, and returns its standard output.
     func output(_ spec: TaskSpec) async throws -> String {
         let id = newID()
         let end = try await finish(id, spec)

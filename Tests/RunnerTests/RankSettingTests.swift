@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test(arguments: ["A.other", "my node", "7", "localhost", "é", ""])
-    func `one name that cannot be a rank's own has all ranks numbered`(name: String) {
+    func `one unusable hostname gives all ranks numbered names`(name: String) {
         #expect(RankHosts(roster(["a.lab", name])).names == ["rank0", "rank1"])
     }
 

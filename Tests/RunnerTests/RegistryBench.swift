@@ -5,7 +5,7 @@ import TestSupport
 @testable import Runner
 @testable import Stores
 
-/// A registry of Debian's on loopback, with TLS, a password and a free port; ended by its process ID.
+/// Debian's registry server on loopback, with TLS, a password and a free port; stopped by PID.
 final class RegistryBench: @unchecked Sendable {
     let folder: TemporaryFolder
     let host: String
@@ -69,7 +69,7 @@ final class RegistryBench: @unchecked Sendable {
         process.stop()
     }
 
-    /// The port is the system's choice, and stands in the log.
+    /// Reads the registry's address from its log, since the kernel picks the port.
     private static func address(in log: String) throws -> String {
         let end = ContinuousClock.now + patience
         let mark = "listening on "

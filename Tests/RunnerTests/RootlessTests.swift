@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// How an ordinary user gets users of his own, as far as that can be told without being one.
+/// How a rootless daemon gets subordinate IDs, as far as that can be tested as root.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct RootlessTests {
     private func map(_ list: String) -> UserMap {
         UserMap(root: 1_000, list: list, owners: ["maria", "1000"])
@@ -19,7 +19,7 @@ import Testing
             subordinateGroups: "1000:200000:65536\n", mappers: ["/m/newuidmap", "/m/newgidmap"])
     }
 
-    @Test func `a user has the numbers that are his, by name and by number`() {
+    @Test func `subordinate ranges are found by user name and by UID`() {
         let found = map("root:1:9\nmaria:100000:10\nmariah:7:7\n1000:300000:5\n")
         #expect(found.words == "0 1000 1 1 100000 10 11 300000 5")
         #expect(found.count == 16)
@@ -31,18 +31,18 @@ import Testing
         "maria:4294967295:1", "maria:1:18446744073709551615", "maria:18446744073709551615:2",
         "maria:2147483647:2",
     ])
-    func `what is no range gives nobody`(line: String) {
+    func `a malformed range maps no IDs`(line: String) {
         #expect(map(line).words == "0 1000 1")
     }
 
-    @Test func `the highest number is a user, and the one past it is none`() {
+    @Test func `ranges may reach the highest ID, but not pass it`() {
         #expect(map("maria:2147483646:2").count == 3)
         #expect(map("maria:1:2147483647").count == 2_147_483_648)
-        // Together they would be more than there are numbers.
+        // Together the two ranges would exceed the ID space.
         #expect(map("maria:1:2147483647\nmaria:5:1").count == 2_147_483_648)
     }
 
-    @Test func `a user has so many ranges and no more`() {
+    @Test func `the number of subordinate ranges is limited`() {
         let most = UserMap.subordinatesMax
         #expect(map(String(repeating: "maria:9:1\n", count: most)).ranges.count == most + 1)
         #expect(map(String(repeating: "maria:9:1\n", count: most + 1)).ranges.count == most + 1)
@@ -56,7 +56,7 @@ import Testing
         #expect(!UserMap(text: "0 0 4294967295").contains(.max))
     }
 
-    @Test func `who has subordinate numbers gets them by the mappers`() {
+    @Test func `subordinate IDs are mapped with newuidmap and newgidmap`() {
         #expect(given.remedy == nil)
         #expect(
             RootlessSetup.arguments(given) == [
@@ -65,7 +65,7 @@ import Testing
             ])
     }
 
-    @Test func `who lacks one thing is root alone, and told which`() {
+    @Test func `with a prerequisite missing, only root is mapped and a remedy is given`() {
         let alone = ["--own-users", "0 1000 1", "0 1001 1"]
         var poor = given
         poor.mappers = nil
@@ -84,7 +84,7 @@ import Testing
         #expect(poor.remedy?.contains("/etc/passwd") == true)
     }
 
-    @Test func `why there is no namespace is said in words`() {
+    @Test func `a failure to create a namespace is explained`() {
         func explain(_ output: String, _ path: String = "", _ value: String = "") -> String {
             RootlessSetup.explain(output) { $0 == path ? value : nil }
         }
@@ -127,7 +127,7 @@ import Testing
         #expect(commands[0].contains(" /home/o?b???/.local/lib/magpie/**/magpie-launch "))
     }
 
-    @Test func `a node knows who is somebody on it`() throws {
+    @Test func `a rootless node knows which UIDs and GIDs are mapped`() throws {
         let node = RootlessUser(users: map("maria:5:10"), groups: map("maria:5:3"))
         #expect(node.has(ProcessUser(user: 10, group: 3)))
         #expect(!node.has(ProcessUser(user: 11, group: 3)))
@@ -165,7 +165,7 @@ import Testing
     enum Remains: CaseIterable { case running, exited, halfRemoved, zombie }
 
     @Test(arguments: Remains.allCases)
-    func `a daemon keeps its former users for a running container alone`(remains: Remains) throws {
+    func `a former user namespace is joined only if a container runs`(remains: Remains) throws {
         let run = try TemporaryFolder()
         let zombie = try Invocation(helper: "/bin/true", []).start()
         defer { zombie.wait() }

@@ -4,11 +4,11 @@ import Testing
 
 @testable import Runner
 
-/// Ranks that have ended leave one whole save between them, or their folders are in doubt.
+/// Whether the folders of ranks that have ended form one complete save.
 @Suite struct RoundEndsTests {
     struct Rank: Sendable {
         var trust: RankPart.End.Trust
-        /// When it was cut short, and when it last wrote; in milliseconds.
+        /// When the rank was interrupted, and when it last wrote, in milliseconds.
         var cut: Int64
         var wrote: Int64?
         var wasStopped = false

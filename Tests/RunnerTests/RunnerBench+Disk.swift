@@ -5,7 +5,7 @@ import Testing
 @testable import Runner
 
 extension RunnerBench {
-    /// Has a test fill a disk of its own, in memory and with these options; it is gone afterwards.
+    /// Runs `body` on a temporary tmpfs with these mount options.
     static func onDisk(
         with options: String, _ body: (String) async throws -> Void
     ) async throws {

@@ -1,6 +1,5 @@
 @testable import Runner
 
-/// The runner's components, for tests that hold one up or look into it.
 extension RunnerBench {
     /// The runner's field of this type; its fields are private.
     func part<Part>(_ type: Part.Type) -> Part {

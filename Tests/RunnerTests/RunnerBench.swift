@@ -72,12 +72,12 @@ final class RunnerBench: @unchecked Sendable {
         Files.remove(folder)
     }
 
-    /// Whether tests that take much of the machine are to take all that they can use.
+    /// Whether resource-heavy tests run at full size.
     static let isThorough = ProcessInfo.processInfo.environment["MAGPIE_TEST_THOROUGH"] != nil
 
     /// A new runner on the same folder, as after a restart of the daemon.
     func restart() throws {
-        // Who is dead sees to nothing any more.
+        // Stop the old runner's background work, as a dead daemon's would stop.
         part(ContainerWatcher.self).stop()
         resources.watch?.stop()
         part(ContainerCheckpoints.self).endAll()
@@ -104,14 +104,14 @@ final class RunnerBench: @unchecked Sendable {
 
     func paths(_ id: ContainerID) -> ContainerPaths { ContainerPaths(id, runner.configuration) }
 
-    /// The processes of a container, without the first one of its namespace.
+    /// A container's processes, except its namespace's init.
     func processes(_ id: ContainerID) -> [pid_t] {
-        // The program's parent is none of the task's.
+        // The program's parent does not belong to the task.
         let parent = paths(id).parent
         return runtime.processes.all(of: paths(id)).filter { $0 != parent }
     }
 
-    /// What tests skip that make groups for tasks and look at them.
+    /// Whether tasks get cgroups; tests that inspect them are skipped otherwise.
     static let hasGroups = RootlessUser.current == nil
 
     /// The guard that listens on this runner's socket, if one does.
@@ -121,7 +121,7 @@ final class RunnerBench: @unchecked Sendable {
         let socket = Array("\(runner.configuration.runDirectory)/\(name)".utf8)
         return Files.names(in: "/proc").compactMap { pid_t($0) }.first { process in
             let words = Files.read("/proc/\(process)/cmdline")?.split(separator: 0) ?? []
-            // Not the first processes of namespaces, which are copies of the guard.
+            // Exclude the namespaces' init processes, which are forks of the guard.
             return words.last.map(Array.init) == socket
                 && Files.text("/proc/\(process)/comm") == "magpie-guard"
         }
@@ -167,7 +167,6 @@ final class RunnerBench: @unchecked Sendable {
         return try #require(end)
     }
 
-    /// What a container's processes have used, as its end told.
     func usage(of id: ContainerID) -> ResourceUsage? {
         for case .used(let usage) in lock.withLock({ seen[id] ?? [] }) { return usage }
         return nil
@@ -179,7 +178,7 @@ final class RunnerBench: @unchecked Sendable {
         return nil
     }
 
-    /// What was told of a container's pauses since the last call.
+    /// The pause events reported for a container since the last call.
     func takePauseNews(of id: ContainerID) -> [PauseNews] {
         lock.withLock {
             defer { seen[id]?.removeAll { if case .pause = $0 { true } else { false } } }
@@ -189,7 +188,6 @@ final class RunnerBench: @unchecked Sendable {
         }
     }
 
-    /// What was to be noted about a container.
     func notes(of id: ContainerID) -> [String] {
         lock.withLock { seen[id] ?? [] }.compactMap {
             if case .noted(let text) = $0 { text } else { nil }

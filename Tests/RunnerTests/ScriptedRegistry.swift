@@ -14,7 +14,7 @@ final class ScriptedRegistry: Sendable {
         case json(String)
         /// The connection closes half-way through the body.
         case cut
-        /// Nothing comes until the client leaves.
+        /// Sends nothing until the client disconnects.
         case silence
     }
 
@@ -22,7 +22,7 @@ final class ScriptedRegistry: Sendable {
     private let listener: Int32
     private let layout: String
     private let repository: String
-    /// Is given each path, and how many requests for it came before.
+    /// Picks the reply from the path and the number of earlier requests for it.
     private let script: @Sendable (String, Int) -> Answer
     private let heard = Mutex<[String]>([])
 
@@ -77,7 +77,7 @@ final class ScriptedRegistry: Sendable {
         var buffer = [UInt8](repeating: 0, count: 16 << 10)
         let count = read(connection, &buffer, buffer.count)
         let words = String(decoding: buffer[..<max(count, 0)], as: UTF8.self).split(separator: " ")
-        // What is no GET is a TLS handshake.
+        // Anything but a GET is a TLS handshake.
         guard words.count > 1, words[0] == "GET" else { return send(400, [], to: connection) }
         let path = String(words[1])
         let earlier = heard.withLock { paths in

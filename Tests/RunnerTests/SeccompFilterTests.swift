@@ -19,7 +19,7 @@ import Testing
     }
 
     @Test(.needs(RunnerConfiguration.seccompProfileUsual))
-    func `the usual profile compiles, and always to the same`() throws {
+    func `the default profile compiles deterministically`() throws {
         let profile = try SeccompProfile(path: RunnerConfiguration.seccompProfileUsual)
         let rights = profile.rights(for: ["CAP_CHOWN"])
         let first = try #require(SeccompFilter(rights.rules))
@@ -31,7 +31,7 @@ import Testing
         #expect(first.program != more.program)
     }
 
-    @Test func `a condition changes the program, and an unknown call does not`() throws {
+    @Test func `a condition changes the program, and an unknown syscall does not`() throws {
         let plain = try #require(filter([rule("read")]))
         #expect(filter([rule("read"), rule("no_such_call")]) == plain)
         let condition = Condition(index: 0, value: 3, op: "SCMP_CMP_EQ")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-/// Installed folders are where the user has them, and cannot be changed.
+/// Software folders are mounted read-only at the paths where the user has them.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct SoftwareMountTests {
     private static let tool = """
@@ -89,7 +89,7 @@ struct SoftwareMountTests {
     }
 
     @Test(arguments: ["/home/a", "/root"])
-    func `what was below the submitter's home is below the task's`(home: String) async throws {
+    func `paths in the submitter's home appear in the task's home`(home: String) async throws {
         try await RunnerBench.run { bench in
             var spec = try task(
                 bench, "cd; .cache/tools/bin/tool; mkdir .cache/own; cat p/q/src/own",

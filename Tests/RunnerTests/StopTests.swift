@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// Whatever state a task is in, it can be ended, and nothing of it stays.
+/// A task can be stopped in any state, and leaves nothing behind.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct StopTests {
     @Test func `a program is asked to end by its own signal, its image's, or SIGTERM`() async throws
@@ -50,7 +50,7 @@ struct StopTests {
         try await RunnerBench.run { bench in
             let ids = [bench.newID(), bench.newID(), bench.newID()]
             for id in ids { try await bench.start(id, TaskSpec(command: ["sleep", "1000"])) }
-            // Of one it can't be noted; that holds up no end.
+            // Make recording the cause fail for one container; that must not block its end.
             try Files.makeDirectory(bench.paths(ids[1]).endCauseFile + ".new")
             for id in ids[..<2] {
                 bench.runner.perform(id, .noteEnd(.handedBack))
@@ -100,13 +100,14 @@ struct StopTests {
             try await eventually("nothing runs") {
                 !processes.contains(where: RunnerBench.isRunning)
             }
-            // The signal was waiting while it was frozen; the kill came first all the same.
+            // SIGTERM was pending while the task was frozen, but the kill must take effect first.
             #expect(!Files.exists(woke))
         }
     }
 
-    /// The namespace's first process kills the others while it dies, and that may take its time: here
-    /// it is frozen itself, which only version 1 of control groups can make of a killed process.
+    /// A namespace's init kills the other processes as it dies, which may be slow.
+    ///
+    /// The test freezes init itself, since only cgroup v1 keeps a killed process frozen.
     @Test(
         .enabled(if: RunnerBench.hasGroups, "an ordinary user has no control groups"),
         .enabled(if: !Cgroups().isUnified, "the freezer of control groups v1 is needed"))
@@ -136,7 +137,7 @@ struct StopTests {
         }
     }
 
-    @Test func `what ignores every signal, and what it started apart, is ended`() async throws {
+    @Test func `a program that ignores signals is ended, with its children`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(
@@ -184,7 +185,7 @@ extension RunnerBench {
         return (id, allowed + "/woke")
     }
 
-    /// Waits until a task has written something, or this.
+    /// Waits until a task's output contains `text`, or is not empty if `text` is.
     func wrote(_ id: ContainerID, _ text: String = "") async throws {
         try await eventually("\(id) has written: \(text)") {
             let chunk = await runner.readLog(

@@ -7,7 +7,6 @@ import Testing
 
 @testable import Runner
 
-/// Logs as trees, and the end of raw logs.
 @Suite(.sharesCore, .serialized, .timeLimit(.minutes(30))) struct StoredLogTests {
     private func inHours(_ hours: Int64) -> WallTime {
         WallTime(milliseconds: (Int64(time(nil)) + hours * 3_600) * 1_000)
@@ -86,7 +85,7 @@ import Testing
             bench.settle(id, .removeLog)
             #expect(await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero) == nil)
             bench.settle(id, .remove)
-            // Any command makes an entry for the container while it is performed.
+            // Simulate a command in progress, which creates a table entry for the container.
             _ = bench.table.queue(of: id)
             #expect(await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero) == nil)
         }

@@ -15,7 +15,7 @@ final class TemporaryFolder: Sendable {
     }
 
     deinit {
-        // Also what an ordinary user may not write to.
+        // This also removes directories without write permission.
         try? Tree.remove(Array(path.utf8))
     }
 }

@@ -8,7 +8,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// While a daemon starts nobody keeps its lease: it does not wait for a disk that removes large trees.
+/// A starting daemon cannot renew its lease, so it must not wait for large trees to be removed.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TrashTests {
     @Test(.needsContainers)
     func `layers without a bundle are out of the way at once, and removed later`()
@@ -24,12 +24,12 @@ import Testing
             }
             try await bench.janitor.sweep.drain()
             #expect(bench.janitor.trash.isEmpty)
-            // What a daemon that ended has left in there goes with the next one.
+            // Trash left by an earlier daemon is removed by the next one.
             try Files.makeDirectory(bench.janitor.trash.directory + "/old/upper")
             #expect(runner.recover().isEmpty)
             try await bench.janitor.sweep.drain()
             #expect(bench.janitor.trash.isEmpty)
-            // Where nothing can be moved to, as on a full disk, nobody waits either.
+            // Recovery does not wait even if the move to the trash fails, as on a full disk.
             Files.remove(bench.janitor.trash.directory)
             try Files.write([], to: bench.janitor.trash.directory)
             try Files.makeDirectory(layer + "/upper/home")
@@ -42,8 +42,7 @@ import Testing
         }
     }
 
-    @Test func `a store opens before the disk has removed what an earlier life left`() async throws
-    {
+    @Test func `a store opens before an earlier daemon's leftovers are removed`() async throws {
         let bench = try ImageBench()
         let unpacked = "unpacked/\(ImageDigest(of: [1]).hex)"
         let incoming = "incoming/\(ImageDigest(of: [2]).hex)"
@@ -67,7 +66,7 @@ import Testing
 }
 
 extension BlockingQueue {
-    /// Runs something while a queue of width 1 does nothing of what is added to it.
+    /// Runs `body` while this queue, of width 1, is blocked.
     ///
     /// A body that waits for the queue would deadlock, so the hold expires and the test fails.
     func whileHeld(_ body: () throws -> Void) rethrows {

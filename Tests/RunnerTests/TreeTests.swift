@@ -4,7 +4,6 @@ import Testing
 
 @testable import Runner
 
-/// What tasks and images have left on the disk can be removed, whatever it is called.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TreeTests {
     private func makeDirectory(_ name: [UInt8], in place: Int32) throws -> Int32 {
         let made = mkdirat(place, FileName(name).text, 0o700)
@@ -14,7 +13,7 @@ import Testing
         return inner
     }
 
-    @Test func `names that are no text go, and trees that are too deep for a path`() throws {
+    @Test func `non-text names and trees deeper than the path limit are removed`() throws {
         let folder = try TemporaryFolder()
         let root = folder.path + "/root"
         try Files.makeDirectory(root)
@@ -31,7 +30,7 @@ import Testing
         #expect(!Files.exists(root))
     }
 
-    @Test func `what a link leads to stays`() throws {
+    @Test func `removal does not follow symlinks`() throws {
         let folder = try TemporaryFolder()
         for name in ["kept", "root"] { try Files.makeDirectory("\(folder.path)/\(name)/below") }
         symlink("../kept", folder.path + "/root/inside")

@@ -9,10 +9,10 @@ import Testing
 /// Whether a task or its node is to blame for a container that was not made.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct TrialTests {
-    @Test func `what no runtime can make fails where others can be made`() async throws {
+    @Test func `a failed creation is the task's fault if a trial container works`() async throws {
         try await RunnerBench.run { bench in
             var spec = TaskSpec(command: ["true"])
-            // The kernel takes 64 bytes.
+            // The kernel limits hostnames to 64 bytes.
             spec.options.hostname = String(repeating: "x", count: 65)
             let id = bench.newID()
             guard case .failed(let failure) = try await bench.finish(id, spec) else {
@@ -21,7 +21,7 @@ struct TrialTests {
             }
             #expect(failure.code == 125)
             try await bench.leavesNothing(id)
-            // Nor is anything left of the one that was made to find out.
+            // The trial container must leave nothing behind either.
             let places = ["bundles", "exits", "runtime"].map {
                 "\(bench.runner.configuration.runDirectory)/\($0)"
             }
@@ -33,7 +33,7 @@ struct TrialTests {
         }
     }
 
-    /// The disk did not answer, say, and does again.
+    /// For example, the disk hung and has since recovered.
     @Test func `a container that is not made in time has not failed`() async throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-slow-\(UUID().uuidString)"

@@ -8,10 +8,10 @@ import Testing
 /// A log keeps what its reader has yet to read; needs root, and says so where it is skipped.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct UnreadLogTests {
-    /// How much of a log is kept for whoever has yet to read it, where that is tested.
+    /// The limit on unread output that a log retains in these tests.
     private static let unreadSizeBytesMax: UInt64 = 1 << 20
 
-    /// Has somebody wait for output, and read none of it before it has many times its usual size.
+    /// Registers a reader, then runs a task that writes many times the log's size limit.
     private func floodReader(_ bench: RunnerBench) async throws -> ContainerID {
         let id = bench.newID()
         try await bench.create(id, TaskSpec(command: ["seq", "50000"]))
@@ -22,7 +22,7 @@ struct UnreadLogTests {
         return id
     }
 
-    @Test func `what somebody has yet to read is kept beyond a log's usual size`() async throws {
+    @Test func `unread output is kept beyond a log's usual size`() async throws {
         try await RunnerBench.run { configuration in
             configuration.logSizeBytesMax = RunnerConfiguration.logSizeBytesMin
         } _: { bench in
@@ -33,7 +33,7 @@ struct UnreadLogTests {
         }
     }
 
-    @Test func `whoever reads too late is told, for what is kept for him has a bound`()
+    @Test func `unread output is bounded, so a late reader sees a gap`()
         async throws
     {
         try await RunnerBench.run { configuration in

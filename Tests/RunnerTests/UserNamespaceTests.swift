@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// Users of a task's own: what root in a container is outside of it, and what it can do inside.
+/// Private user namespaces: who a container's root is outside, and what it can do inside.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct UserNamespaceTests {
     private static func spec(_ command: String...) -> TaskSpec {
@@ -15,14 +15,14 @@ struct UserNamespaceTests {
         return spec
     }
 
-    /// The numbers behind a name in a process's status.
+    /// The numbers in one field of `/proc/PID/status`.
     private func numbers(_ name: String, of process: pid_t) -> [UInt32] {
         let lines = Files.text("/proc/\(process)/status")?.split(separator: "\n") ?? []
         let line = lines.first { $0.hasPrefix("\(name):") } ?? ""
         return line.split(whereSeparator: \.isWhitespace).compactMap { UInt32($0) }
     }
 
-    @Test func `root in a container is nobody outside, and each task's root another one`()
+    @Test func `a container's root is unprivileged outside, with a UID unique to its task`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -38,12 +38,12 @@ struct UserNamespaceTests {
                 #expect(users == Array(repeating: first, count: 4) && first >= 1 << 30)
                 #expect(numbers("Gid", of: process) == users)
                 owners.insert(first)
-                // Its process 1 is none of them, so that none of them has a hold on it.
+                // Init runs under a different UID, so that the task has no power over it.
                 let sandbox = try #require(bench.paths(id).sandbox)
                 #expect(numbers("Uid", of: sandbox.process).first != first)
             }
             #expect(owners.count == 2)
-            // Others may pass through the directories above them, and no more.
+            // Other users may traverse the bundle directories, but not write there.
             let bundles = bench.runner.configuration.runDirectory + "/bundles"
             for name in Files.names(in: bundles) {
                 for file in Files.names(in: "\(bundles)/\(name)") {
@@ -57,7 +57,7 @@ struct UserNamespaceTests {
         }
     }
 
-    @Test func `inside it is root: it owns its files, gives them away, and becomes others`()
+    @Test func `inside, root owns its files, and can chown and change users`()
         async throws
     {
         try await RunnerBench.run { bench in
@@ -70,7 +70,7 @@ struct UserNamespaceTests {
                 echo y > /root/y; ls -A /root; tail -n +2 /proc/self/uid_map; sleep 100
                 """
             try await bench.start(id, Self.spec("sh", "-c", script))
-            // The file comes after the last of the lines, and those take their own way.
+            // Wait for the last output line, not the file: the log may lag behind.
             try await bench.wrote(id, "800405fb\ny\n")
             #expect(Files.exists("\(bench.paths(id).layer)/upper/root/y"))
             let chunk = await bench.runner.readLog(
@@ -92,14 +92,14 @@ struct UserNamespaceTests {
                     00000000800405fb
 
                     """), "\(text)")
-            // On the disk they are whose the task says, so that no later range matters.
+            // Files are stored with the task's own IDs, so a later ID range does not matter.
             var status = stat()
             #expect(stat("\(bench.paths(id).layer)/upper/srv/x", &status) == 0)
             #expect(status.st_uid == 33 && status.st_gid == 33)
         }
     }
 
-    @Test func `what is the host's stays the host's`() async throws {
+    @Test func `a task's root has no privileges on the host`() async throws {
         try await RunnerBench.run { bench in
             let shared = bench.folder + "/allowed"
             try Files.makeDirectory(shared, mode: 0o755)
@@ -131,7 +131,7 @@ struct UserNamespaceTests {
         }
     }
 
-    @Test func `users are looked up as ever, and none beyond those that there are`() async throws {
+    @Test func `users are looked up as usual, and unmapped IDs are refused`() async throws {
         try await RunnerBench.run { bench in
             var spec = Self.spec(
                 "sh", "-c", "id -un; cd /var/tmp; touch x /tmp/x && stat -c %U x /tmp/x")
@@ -148,7 +148,7 @@ struct UserNamespaceTests {
         }
     }
 
-    @Test func `another program runs among the same users`() async throws {
+    @Test func `an exec session runs in the task's user namespace`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             try await bench.start(id, Self.spec("sleep", "1000"))
@@ -170,7 +170,7 @@ struct UserNamespaceTests {
         }
     }
 
-    @Test func `it ends as every task does: by a kill, with its lease, with its guard`()
+    @Test func `a task with a user namespace ends on a kill, lease expiry or guard death`()
         async throws
     {
         try await RunnerBench.run { bench in

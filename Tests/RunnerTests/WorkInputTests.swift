@@ -128,7 +128,7 @@ struct WorkInputTests {
                 "grep -r . | sort; echo n >out/new", inputs: try bench.upload("echo 0 | tee a >own")
             )
             if RootlessUser.current?.hasOtherUsers != false { spec.options.user = "77:88" }
-            // The container has `sh`, which alone would make it run without files.
+            // The container has `sh`, so without the imports the task would run without files.
             spec.files?.fallbackProgram = "sh"
             let parent = bench.newID().task
             spec.files?.imports = [

@@ -7,7 +7,6 @@ import Testing
 
 @testable import Runner
 
-/// What is stored of `/work`.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WorkOutputTests {
     @Test func `outputs are what changed or matches, and links stay links`() async throws {

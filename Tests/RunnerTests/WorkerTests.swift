@@ -12,7 +12,7 @@ import Testing
 struct WorkerTests {
     private typealias Job = CheckpointTests.Job
 
-    /// Behaves as torchrun does, but has no patience with workers that it stops.
+    /// A stand-in for torchrun that kills its workers without a grace period.
     private static let torchrun = """
         import os, signal, subprocess, sys, time
         workers = []
@@ -35,7 +35,7 @@ struct WorkerTests {
         + (Files.exists("/usr/bin/mpirun.openmpi")
             ? ["mpirun.openmpi --allow-run-as-root --oversubscribe --mca plm isolated -np 2"] : [])
 
-    /// Longer than mpirun waits before it kills a worker.
+    /// A save that takes longer than mpirun waits before it kills a worker.
     private static let slowSave = "echo half >ckpt/step; sleep 3; echo saved; echo 2 >ckpt/step"
 
     /// Starts two workers, which run their scripts and then wait; returns when they are known.
@@ -127,7 +127,7 @@ struct WorkerTests {
             bench.runner.perform(job.id, .stop(nil))
             try await job.reach(2)
             let process = "/proc/\(try #require(bench.paths(job.id).program))"
-            // A traced process also stops for each signal. These are exit_group on x86-64 and ARM.
+            // Signals also stop a traced process, so check for exit_group (x86-64, ARM).
             try await eventually("the script is held at its exit") {
                 let call = Files.text("\(process)/syscall") ?? ""
                 return ["231 ", "94 "].contains(where: call.hasPrefix)
@@ -153,7 +153,7 @@ struct WorkerTests {
         try await RunnerBench.run { bench in
             for (wrapper, step) in [
                 ("trap 'sleep 1; exit 0' TERM;", "1"), ("", "2"),
-                // For a second it shows no variables, as every process does while it exits.
+                // For a second the wrapper has an empty environment, like any exiting process.
                 ("trap 'exec env -i sleep 1' TERM;", "1"),
             ] {
                 let job = try await start(
@@ -214,7 +214,7 @@ struct WorkerTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // The time of a file is up to one tick behind, and must be later than the restart.
+            // Sleep, since an mtime can lag by one tick and must be later than the restart.
             let save = "pause 2; sleep 0.05; echo 2 >ckpt/step; pause 3"
             let job = try await start(
                 bench, "touch linger; RESTARTS=1 exec python3 torchrun sh worker",
@@ -260,7 +260,6 @@ struct WorkerTests {
 extension CheckpointTests.Job {
     var folder: CheckpointFolder? { CheckpointFolder(in: bench.paths(id).work) }
 
-    /// What `ckpt/step` holds.
     fileprivate var step: String? { Files.text(bench.paths(id).work.root + "/ckpt/step") }
 
     func end(_ occasion: CheckpointRequest.Occasion) throws -> FolderEnd {

@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Tasks that wait for a node that is away: the others ask for them all the same, but seldom.
+/// Tasks held by an absent node: other nodes still try to claim them, but rarely.
 @Suite struct AbsenceTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 31))
 
@@ -27,11 +27,11 @@ import Testing
     }
 
     @Test(.slow)
-    func `what waits for a dead node is asked for seldom, and taken once it is forgotten`()
+    func `a dead node's task is rarely requested, and claimed once the node is forgotten`()
         throws
     {
         var pair = try JoiningPair.working { $1.profile = .local }
-        // Only the second one can take it.
+        // Fill node 0's disk, so that only node 1 can take the task.
         var pressure = MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: true)
         pair.tell(0, .pressure(pressure))
         pair.tell(0, .housekeeping)
@@ -47,7 +47,7 @@ import Testing
         pair.lose(1)
         pair.run(for: .seconds(60))
         let before = pair.claimCounts[0] ?? 0
-        // Forty times, if it asked whenever the lock allows it.
+        // Without backoff the node would ask forty times.
         pair.run(for: .seconds(200))
         let asked = (pair.claimCounts[0] ?? 0) - before
         #expect((10...21).contains(asked))
@@ -61,17 +61,17 @@ import Testing
         }
         #expect(backoff() > .zero)
         pair.tell(0, .request(RequestID(51), .forget(holder)))
-        // However many nodes come before this one for the task.
+        // No backoff remains, whatever this node's rank for the task.
         #expect(backoff() == .zero)
         pair.run(for: .seconds(15))
         let status = try #require(pair.nodes[0].task(AbsenceTests.task))
         #expect(status.state == .running && status.nodeName == "node0")
     }
-    /// Others may go on naming it until they have heard of the next one.
+    /// Peers may name the dead leader until they learn of its successor.
     @Test func `a dead node is not shown as the lock's leader`() throws {
         var pair = try JoiningPair.working { $1.profile = .local }
         let bootstrapNode = pair.nodes[0].id
-        /// As the second node shows the founder after somebody has named it as the leader.
+        /// The bootstrap node's status on the second node, after a peer has named it as leader.
         func shown(in pair: JoiningPair) throws -> NodeStatus {
             var node = pair.nodes[1]
             node.lock.tracker.assumeLeader(bootstrapNode)

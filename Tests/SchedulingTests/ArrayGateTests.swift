@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Which chunks one node starts, also when it knows less than the lock.
+/// Which chunks one node starts, even when its table lags behind the lock.
 @Suite struct ArrayGateTests {
     private static let id = FileCluster.task(1)
     private static let wholeNode = Resources(cpuMillis: 4_000, memoryBytes: 1 << 20)
@@ -35,7 +35,7 @@ import Testing
     }
 
     @Test(arguments: [nil, NodeMutation.countsStoppedChunks])
-    func `100 late chunks that are canceled let no more than two run`(mutation: NodeMutation?)
+    func `canceling 100 later chunks keeps the parallel limit of two`(mutation: NodeMutation?)
         throws
     {
         var rig = try start(Self.array(200, parallel: 2), mutation: mutation)
@@ -48,12 +48,12 @@ import Testing
         #expect((rig.createdChunks == [0, 1]) == (mutation == nil))
     }
 
-    /// The node has no memory until it restarts, with its table as it was before the cancel.
+    /// The node lacks memory until it restarts, with its table from before the cancel.
     @Test(arguments: [
         (nil, false), (nil, true), (NodeMutation.endsArrayOnFlag, false),
         (.takesCollectedAsComplete, true),
     ])
-    func `a stale node starts nothing of an ended array, and takes no result from collection`(
+    func `a stale node neither starts an ended array nor takes collected for complete`(
         mutation: NodeMutation?, isCollected: Bool
     ) throws {
         var rig = try NodeRig(mutation: mutation)
@@ -153,7 +153,7 @@ import Testing
     func `a free slot is refilled without a steal delay`(parallel: Int) throws {
         let spec = Self.array(40, parallel: parallel, isLarge: true)
         var rig = try start(spec, policy: .proportional())
-        // Another task makes this node wait, as it does when it is not idle.
+        // A second task makes the node non-idle, so that it has a steal delay.
         var small = TaskSpec(command: ["sleep"])
         small.resources = .zero
         try #require(rig.submit(small, id: FileCluster.task(2)) != nil)

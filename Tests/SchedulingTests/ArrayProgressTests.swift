@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// An array's incremental view against the rules, written out chunk by chunk.
+/// Checks an array's incremental progress against a naive chunk-by-chunk model.
 @Suite struct ArrayProgressTests {
     @Test(arguments: 0..<16 as Range<UInt64>)
     func `gate, end, counts and members follow the rules in any order of closes`(seed: UInt64) {

@@ -31,7 +31,7 @@ import Testing
             cluster.starts.filter { !ended.contains($0.id) && cluster[$0.node].core != nil }
         }
 
-        /// Ends those that run, then lets a little time pass; `failed` gives a chunk's failed members.
+        /// Ends the running chunks and advances time; `failed` gives their failed members.
         func finishRunning(failed: (Int) -> [Int] = { _ in [] }) throws {
             let running = running
             runningCountMax = max(runningCountMax, running.count)
@@ -73,7 +73,7 @@ import Testing
     @Test func `a canceled member never starts, and the others run within the limit`() throws {
         let cluster = try FileCluster(3)
         let programs = try submit(.array(of: 8, parallel: 2), to: cluster)
-        // The first runs already, and one is named twice.
+        // Member 0 is already running, and member 5 is canceled twice.
         for number in [0, 2, 5, 5, 7] { #expect(cancel(number, cluster) == nil) }
         cluster.run(for: .seconds(1))
         try programs.finish(id)

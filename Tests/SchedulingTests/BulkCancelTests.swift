@@ -47,7 +47,7 @@ import Testing
         cluster.run(for: .seconds(5))
         let (entries, started) = (try cluster.node(0) { $0.lockAppliedIndex }, cluster.starts.count)
         let request = cluster.ask(0, sweep)
-        // One event handles one page; a task that is submitted now is not meant.
+        // One event cancels one page of tasks. A task submitted after the request is not canceled.
         #expect(cluster.state(12) == .canceled && cluster.state(2_500) == .queued)
         cluster.insert(3_000...3_000, at: 0) { _ in labeled(FileCluster.plain()) }
         obeyStops(in: cluster)

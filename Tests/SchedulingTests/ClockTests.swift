@@ -23,7 +23,7 @@ import Testing
         var testDescription: String
         var peers: [Int?]
         var deadVoters = 0
-        /// How far the reached time is behind the node's clock; `nil` when none is reached.
+        /// How far the agreed time lags the node's clock, in seconds; `nil` if none is agreed.
         var lag: Int?
     }
 
@@ -79,7 +79,7 @@ import Testing
         #expect(asked.count == all.count && Set(asked.values) == [ClockPanel.peersMax])
     }
 
-    @Test func `a wrong clock starts nothing, says so, and does not stop the others`() throws {
+    @Test func `a node with a wrong clock starts nothing, reports it, and stops no other`() throws {
         let cluster = try FileCluster(3)
         cluster.submit(1, cluster.delayed(by: 60, on: 2))
         cluster.submit(2, cluster.delayed(by: 60, on: 0))

@@ -20,7 +20,7 @@ import Testing
         return tree
     }
 
-    /// A task that fills a node, unless it is given less.
+    /// A task with this input tree that fills a node, unless `cpuMillis` is lower.
     private func spec(_ tree: FileTree, cpuMillis: UInt32 = 1_000, samples: [UInt32]? = nil)
         -> TaskSpec
     {
@@ -30,7 +30,7 @@ import Testing
         return spec
     }
 
-    /// Node 0 takes no tasks, and has the trees; nobody gets a copy unasked.
+    /// A cluster in which only node 0, which takes no tasks, has the trees.
     private func cluster(workers: Int, _ trees: FileTree...) throws -> FileCluster {
         let cluster = try FileCluster(1 + workers, mutation: .skipsRepair) {
             $1.takesTasks = $0 > 0
@@ -127,7 +127,7 @@ import Testing
         #expect(sketches.map(samples.missingShare) == [0.5, 0])
     }
 
-    @Test func `a repeat needs no sketch, and none is stored beside an older node`() throws {
+    @Test func `a retry needs no sketch, and none is stored while a member is older`() throws {
         let tree = Self.tree(1)
         let cluster = try cluster(workers: 0, tree)
         cluster.submit(1, spec(tree, samples: [1]))

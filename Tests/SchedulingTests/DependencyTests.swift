@@ -23,7 +23,7 @@ import Testing
         FileCluster.plain(after: [Dependency(on: FileCluster.task(number), condition)], on: node)
     }
 
-    @Test func `a bad dependency is refused with its cause, and a repeat matches`() throws {
+    @Test func `a bad dependency is refused with its cause, and a retry is accepted`() throws {
         let cluster = try FileCluster(1)
         cluster.submit(1, FileCluster.plain())
         cluster.submit(2, FileCluster.array(1, on: 0))
@@ -159,7 +159,7 @@ import Testing
             let (task, table) = (TableBench.task(number), bench.replicas[0].table)
             return graph.update(task, table.record(task), table).decided
         }
-        // 1 to 4,096 are the parents of 5,000, which a chain of 10,000 follows; all of it waits for 1.
+        // Task 5,000 has parents 1 to 4,096 and heads a chain of 10,000; all depend on task 1.
         for number in 1...4_096 as ClosedRange<UInt64> { bench.submit(number) }
         bench.submit(5_000, after: Array(1...4_096))
         bench.submit(5_001, after: [5_000])
@@ -194,7 +194,7 @@ import Testing
         #expect(status.state == .failed && status.reason.contains("\(parent) was removed"))
     }
 
-    @Test func `a returning node that hears of the collected parent first fails nothing`() throws {
+    @Test func `a returning node that first sees the parent collected fails nothing`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var spec = FileCluster.plain(on: 0)
         spec.retention = .seconds(1)
@@ -212,7 +212,7 @@ import Testing
         try cluster.start(2)
         try cluster.tellCollected(of: 0, to: 2)
         #expect(cluster.state(1, at: 2) == nil && cluster.state(2, at: 2) == .queued)
-        // Only the lock can tell the node.
+        // Table sync is blocked, so node 2 can learn the outcome only from the lock.
         cluster.run(for: .seconds(30)) { cluster.state(2, at: 2) != .queued }
         #expect((0...2).allSatisfy { cluster.state(2, at: $0) == .complete })
     }

@@ -36,7 +36,7 @@ import Testing
         try #require(kind == .failed)
     }
 
-    /// Expects the third member to be canceled alone, and all others to be stopped.
+    /// Expects that member 3 was canceled individually, and the others with the array.
     private func expectEnd(at index: Int, _ cluster: FileCluster) throws {
         let status = try cluster.status(id, at: index)
         #expect(status.state == .canceled && !status.isUnconfirmed)
@@ -78,7 +78,7 @@ import Testing
         try expectEnd(at: 0, cluster)
     }
 
-    /// Release 0.3.0 takes any reason of a canceled array for an unmet dependency.
+    /// Release 0.3.0 reads any reason on a canceled array as an unmet dependency.
     @Test func `the close names no cancels while a member is older`() throws {
         let cluster = try FileCluster(2)
         try cluster.add(.release3)

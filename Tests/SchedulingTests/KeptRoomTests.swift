@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A large task among small ones that keep coming.
+/// A large task competing with a steady stream of small ones.
 @Suite struct KeptRoomTests {
     @Test func `small tasks go first for a while, then room is kept for the large one`() throws {
         let node = BusyNode(service: .seconds(8))
@@ -28,11 +28,11 @@ import Testing
     @Test func `nothing is kept where a service leaves no room anyway`() {
         let node = BusyNode(service: .seconds(8), services: 1)
         #expect(node.secondsUntilLarge(within: .seconds(3_600)) == nil)
-        // Three cores for an hour, eight seconds each, and a quarter of one until the next look.
+        // Three cores for an hour; each task takes 8 s, plus 0.25 s until the next pass.
         #expect(node.startedCount > 3 * 3_600 / 9)
     }
 
-    @Test func `room that is kept is free again once somebody else has the task`() {
+    @Test func `kept room is released once another node has the task`() {
         let node = BusyNode(service: .seconds(8))
         #expect(node.secondsUntilLarge(within: .seconds(33)) == nil)
         #expect(node.stealer.favored == BusyNode.large)
@@ -43,7 +43,7 @@ import Testing
         #expect(node.startedCount > before)
     }
 
-    /// Its node is away, and nobody else may have it.
+    /// The task's holder is unreachable, and the lock grants it to no other node.
     @Test func `room is not kept for a task that somebody holds`() throws {
         let node = BusyNode(service: .seconds(8))
         _ = try #require(node.secondsUntilLarge(within: .seconds(600)))
@@ -91,8 +91,8 @@ import Testing
         #expect(passed.keeperCount == nodes)
     }
 
-    /// As many older ones as a look goes through fit as well, once the node is empty.
-    @Test func `who has waited for its room gets it`() throws {
+    /// A full window of older tasks also fits once the node is empty.
+    @Test func `the task that room was kept for gets it`() throws {
         var stealer = Stealer(policy: .none, capacity: BusyNode.capacity)
         stealer.reserve(BusyNode.capacity)
         let older = (1...UInt64(Stealer.windowCount)).map { TaskID(Wide128(high: 0, low: $0)) }
@@ -120,7 +120,7 @@ import Testing
             at: .zero + time, generator: SeededGenerator(seed: 1))
     }
 
-    /// The numbers of those that a small task would go before which comes much later.
+    /// Adds a much later small task, and returns the oldest task of each size that it would pass.
     private func passed(in queue: inout StealQueue, _ lead: Duration = PassedTask.lead) -> [UInt64]
     {
         insert(1 << 20, BusyNode.small, at: PassedTask.lead, into: &queue)
@@ -140,7 +140,7 @@ import Testing
         #expect(passed(in: &queue) == [3, 400])
     }
 
-    @Test func `sizes and places that are looked at have their bounds`() {
+    @Test func `a pass examines a bounded number of sizes and queue positions`() {
         var queue = StealQueue()
         for number in 0...StealQueue.sizesMax {
             let resources = Resources(cpuMillis: 2_000 + UInt32(number), memoryBytes: 1)
@@ -158,7 +158,7 @@ import Testing
     }
 }
 
-/// A node of four busy cores that always has a small task to choose, and a large one that waits.
+/// A busy four-core node with an endless supply of small tasks, and one large task waiting.
 private final class BusyNode {
     static let capacity = Resources(cpuMillis: 4_000, memoryBytes: 4 << 30)
     static let small = Resources(cpuMillis: 1_000, memoryBytes: 1 << 30)
@@ -167,12 +167,11 @@ private final class BusyNode {
     var stealer: Stealer
     /// How long small tasks run.
     var service: Duration
-    /// How many were started.
     private(set) var startedCount = 0
     private var now = Instant.zero
-    /// When those end that run.
+    /// The end times of the running tasks.
     private var running: [Instant] = []
-    /// What never ends.
+    /// The resources of services, which never end.
     private var services = Resources.zero
 
     init(service: Duration, services: Int = 0) {
@@ -183,7 +182,7 @@ private final class BusyNode {
             if core < services {
                 self.services = self.services + BusyNode.small
             } else {
-                // They end one after the other.
+                // Stagger the tasks' end times.
                 running.append(now + service * (core + 1) / 4)
             }
         }
@@ -199,8 +198,8 @@ private final class BusyNode {
         offer(TaskID(Wide128(high: 2, low: UInt64(startedCount))), BusyNode.small)
     }
 
-    /// Lets time pass until so much has in all; returns the seconds after which the large task is chosen,
-    /// `nil` when it is not.
+    /// Runs until the clock reaches `limit`, and returns the second at which the large task was
+    /// chosen, or `nil` if it was not.
     func secondsUntilLarge(within limit: Duration) -> Double? {
         while now - .zero < limit {
             now = now + .milliseconds(250)
@@ -220,7 +219,6 @@ private final class BusyNode {
         return nil
     }
 
-    /// What the node would ask the lock for.
     private func choose() -> TaskID? {
         guard var pass = stealer.beginPass(mayAsk: true, at: now) else { return nil }
         for passed in stealer.passedTasks(in: pass, at: now) {
@@ -230,7 +228,6 @@ private final class BusyNode {
         return stealer.next(of: &pass, at: now)?.task
     }
 
-    /// The lock does not grant the large task.
     func deny(retryAfter: Duration) {
         stealer.denied(BusyNode.large, retryAfter: retryAfter, at: now)
     }

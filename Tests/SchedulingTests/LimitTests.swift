@@ -64,7 +64,7 @@ import Testing
         #expect(cluster.startCount(after: .milliseconds(300)) == 4)
     }
 
-    @Test func `one batch counts across priorities`() throws {
+    @Test func `a limit counts the tasks of one batch across priorities`() throws {
         let cluster = try FileCluster(1)
         cluster.limit([.cpus: .atMost(200)])
         cluster.insert(1...9, at: 0) { number in
@@ -90,7 +90,7 @@ import Testing
         #expect(try cluster.limits(at: 0)?.used[.cpus] == 250)
     }
 
-    @Test func `a line that is over its limit is not searched`() {
+    @Test func `the queue of a submitter who is over a limit is not searched`() {
         var allowances = LimitAllowances()
         let key = LimitTable.Key(submitter: "alice", kind: .cpus)
         _ = allowances.limits.join(LimitTable.Row(key: key, setting: .atMost(99), stamp: 1))
@@ -179,7 +179,7 @@ import Testing
 
     // MARK: Unfinished tasks
 
-    @Test func `unfinished tasks refuse tasks, arrays and schedules, but no repeat`() throws {
+    @Test func `the task limit refuses tasks, arrays and schedules, but not retries`() throws {
         let cluster = try FileCluster(1)
         cluster.submit(1, Self.array(3))
         cluster.limit([.tasks: .atMost(4)])
@@ -212,7 +212,7 @@ import Testing
 
     // MARK: Replication
 
-    @Test func `own limits replace the default one by one`() throws {
+    @Test func `a submitter's limits override the defaults one by one`() throws {
         let cluster = try FileCluster(1)
         cluster.limit([.gpus: .atMost(1), .cpus: .atMost(2), .tasks: .atMost(3)], of: nil)
         cluster.limit([.gpus: .atMost(4), .cpus: .unlimited])

@@ -23,7 +23,7 @@ import Testing
         return spec
     }()
 
-    /// Runs a first task, and reports that it uses so much of the node's 4 cores and 4 GiB.
+    /// Runs a first task, and reports `use` as its share of the node's 4 cores and 4 GiB.
     private func run(
         _ spec: TaskSpec, using use: Resources, on rig: inout NodeRig
     ) throws -> ContainerID {
@@ -98,7 +98,7 @@ import Testing
         #expect(!rig.warnings.contains { $0.contains("takes no tasks") })
     }
 
-    @Test func `a kill in the shared memory says so`() throws {
+    @Test func `an OOM kill in the shared cgroup names that cause`() throws {
         var rig = try NodeRig()
         let id = try run(Self.uncapped, using: .zero, on: &rig)
         rig.step(.container(id, .exited(ExitStatus(code: 137, wasOutOfMemory: true))))
@@ -106,9 +106,9 @@ import Testing
         #expect(reason.hasPrefix("out of memory") && reason.contains("without --memory"))
     }
 
-    /// The claim is made to close a reported end.
+    /// The node claims the task only to close a reported end.
     ///
-    /// Before it is granted, a newer attempt turns out to be lost, so that the task is to run again.
+    /// Before the grant, a newer attempt turns out to be lost, so the task must run again.
     @Test(arguments: [true, false])
     func `a claim made to close a task does not run it without eligibility or room`(
         lacksLabel: Bool

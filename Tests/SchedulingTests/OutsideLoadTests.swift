@@ -5,7 +5,7 @@ import Testing
 @testable import ClusterHarness
 @testable import Scheduling
 
-/// Somebody works at one of two machines.
+/// One of two machines has load from outside Magpie.
 @Suite struct OutsideLoadTests {
     @Test(arguments: [0, 1])
     func `the other node goes first, and the busy one takes what is left`(busy: Int) throws {

@@ -11,7 +11,7 @@ import Testing
 /// How long the cluster waits for a paused attempt, and what ends that wait.
 @Suite struct PatienceTests {
     private static let first = FileCluster.task(1)
-    /// The most that expiry, election and stealing add to a patience, with leases of 5 s.
+    /// The most that expiry, election and stealing add to the patience, with 5 s leases.
     private static let slack: Duration = .seconds(10)
 
     private func expectMove(of attempt: FileCluster.Attempt, in cluster: FileCluster, after: Int) {
@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `it is given up once room appears, even if another task takes that`(isTaken: Bool) throws {
+    func `room ends a paused attempt, even if another task takes the room`(isTaken: Bool) throws {
         let cluster = try FileCluster(3, isReadable: true)
         let attempts = try outlastPatience(in: cluster)
         let other = attempts[1].node
@@ -73,7 +73,7 @@ import Testing
         #expect(try cluster.status(Self.first, at: other).attempts.first?.phase == .lost)
     }
 
-    @Test func `a checkpoint lowers the stake`() throws {
+    @Test func `a checkpoint shortens the patience`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var spec = FileCluster.checkpointing()
         spec.onPartition = .pause

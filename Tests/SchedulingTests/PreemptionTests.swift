@@ -12,7 +12,6 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Who may stop whom, and when.
 @Suite struct PreemptionTests {
     private func cheap(cores: UInt32 = 1, by: String = "ana", priority: Int32 = 0) -> TaskSpec {
         BusyCluster.task(cores: cores, by: by, priority: priority, isPreemptible: true)
@@ -113,7 +112,7 @@ import Testing
         #expect((598...615).contains(try #require(busy.secondsUntilStart(of: first, within: 700))))
         let second = busy.submit(BusyCluster.task(by: "ben"))
         #expect((60...75).contains(try #require(busy.secondsUntilStart(of: second, within: 100))))
-        // Two against two: a third would only turn the tables.
+        // Each submitter now runs two tasks: a third preemption would only reverse the imbalance.
         let third = busy.submit(BusyCluster.task(by: "ben"))
         #expect(busy.secondsUntilStart(of: third, within: 100) == nil)
     }
@@ -258,7 +257,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [0, 143] as [Int32])
-    func `no exit code ends the task, and the device passes on after the exit`(code: Int32) throws {
+    func `a victim is requeued on any exit code, and frees its device`(code: Int32) throws {
         var (rig, id) = try stopping()
         rig.run(for: .seconds(10))
         #expect(rig.wasTold(id, .kill) && rig.creates(of: winner).isEmpty)

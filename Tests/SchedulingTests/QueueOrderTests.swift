@@ -42,9 +42,9 @@ import Testing
         #expect(node.fill() == [.closing, urgent, urgent, urgent, ben])
     }
 
-    /// With one slot, the flooder too holds nothing when it is free.
+    /// With one slot, the flooding submitter's share is also zero whenever the slot is free.
     @Test(arguments: [1, 4], [Duration.seconds(1), .seconds(3_600)])
-    func `a newcomer gets the next slot, however old the flood is`(slots: Int, length: Duration) {
+    func `a new submitter gets the next slot despite an old flood`(slots: Int, length: Duration) {
         let node = QueueNode(QueueNode.cores(slots))
         node.offer(2_000, ana)
         _ = node.serve(100, every: length)
@@ -54,12 +54,12 @@ import Testing
     }
 
     @Test(arguments: ["ana", "ben"])
-    func `a low priority is served once in as many steps as it is lower`(submitter: String) {
+    func `a task n priorities lower is served once in n ageing steps`(submitter: String) {
         let node = QueueNode(QueueNode.cores(4))
         let low = QueueKey(submitter: submitter, priority: -3)
         node.offer(700, ana)
         node.offer(700, low)
-        // A step takes 16 claims here, and a wait includes one that is not whole.
+        // An ageing step lasts 16 claims here, and each wait includes one partial step.
         let served = node.serve(640, every: .seconds(10))
         #expect((9...10).contains(served.count { $0 == low }))
     }
@@ -177,7 +177,7 @@ import Testing
     }
 
     @Test(arguments: [QueueKey(submitter: "ana", priority: 1), QueueKey(submitter: "ben")])
-    func `kept room blocks neither a higher priority nor a newcomer`(key: QueueKey) {
+    func `kept room blocks neither a higher priority nor a new submitter`(key: QueueKey) {
         let node = QueueNode(QueueNode.cores(8))
         node.offer(8, ana)
         _ = node.fill()
@@ -190,9 +190,9 @@ import Testing
     }
 }
 
-/// The order on whole nodes, and what `why` says about it.
+/// Queue order on complete nodes, and how `why` reports it.
 @Suite struct QueuePositionTests {
-    /// Half a node.
+    /// A task that needs half a node.
     private func spec(_ submitter: String, priority: Int32 = 0, members: UInt32? = nil) -> TaskSpec
     {
         var spec = FileCluster.plain()
@@ -204,7 +204,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3], [(false, false), (true, false), (false, true)])
-    func `a newcomer starts in the next free slot`(nodes: Int, arrays: (Bool, Bool)) throws {
+    func `a new submitter starts in the next free slot`(nodes: Int, arrays: (Bool, Bool)) throws {
         let cluster = try FileCluster(nodes)
         let flood = spec("ana", members: arrays.0 ? 2_000 : nil)
         cluster.insert(1...(arrays.0 ? 1 : 40), at: 0) { _ in flood }
@@ -243,12 +243,12 @@ import Testing
     }
 }
 
-/// A node alone with its stealer: the lock grants everything, and it always has the turn to keep room.
+/// A lone stealer whose claims are always granted, and which may always keep room.
 private final class QueueNode {
     var stealer: Stealer
     var shares: ClusterShares
     var now = Instant.zero
-    /// Endless arrays, and how many chunks each is yet to put on offer.
+    /// For each endless array, the number of chunks that it has yet to offer.
     var windows: [QueueKey: Int] = [:]
     private var tasks: [(key: QueueKey, resources: Resources)] = []
     private var running: [Int] = []
@@ -272,13 +272,13 @@ private final class QueueNode {
         }
     }
 
-    /// Lets the steal delays pass, and returns the lines of the tasks that then start.
+    /// Waits out the steal delays, and returns the queue keys of the tasks that start.
     func fill() -> [QueueKey] {
         now = now + .seconds(1)
         return claim()
     }
 
-    /// Ends the oldest running task so many times, and returns the lines of the tasks that start.
+    /// Ends the oldest running task `count` times, and returns the keys of the tasks that start.
     func serve(_ count: Int, every interval: Duration) -> [QueueKey] {
         (0..<count).flatMap { _ in
             now = now + interval

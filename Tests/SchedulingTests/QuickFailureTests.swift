@@ -6,7 +6,7 @@ import Testing
 @testable import Execution
 @testable import Scheduling
 
-/// An array of twelve members, which fail at once in some places and run on in the others.
+/// An array of twelve members that fail at once on some nodes or GPUs, and run on the others.
 @Suite struct QuickFailureTests {
     private final class Sweep {
         let cluster: FileCluster
@@ -30,7 +30,7 @@ import Testing
             cluster.run(for: .seconds(1))
         }
 
-        /// For some seconds, ends the members on these nodes, or on one GPU there; returns how many.
+        /// For `seconds`, ends each member on these nodes (or only on `gpu`); returns the count.
         func end(on nodes: [Int], gpu: String? = nil, code: Int32 = 1, seconds: Int) -> Int {
             let before = ended.count
             var outputs = AttemptOutputs()

@@ -11,7 +11,6 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// How the ends of its ranks make the end of a task.
 @Suite struct RankEndTests {
     private let task = FileCluster.task(1)
 
@@ -37,7 +36,7 @@ import Testing
                 })
     }
 
-    @Test func `the first failure stops the others and is the task's, even if its news comes last`()
+    @Test func `the first failure stops the other ranks and is the outcome, even if reported last`()
         throws
     {
         let cluster = try FileCluster.forRanks(3)
@@ -110,7 +109,7 @@ import Testing
         #expect(second[1].node == first[1].node && second[1].id.token > first[1].id.token)
     }
 
-    @Test func `a launcher's exit ends the others, and counts alone`() throws {
+    @Test func `a launcher's exit stops the other ranks, and alone decides the outcome`() throws {
         let cluster = try FileCluster.forRanks(2)
         cluster.submit(1, FileCluster.ranked(2, hasLauncher: true))
         let ranks = try cluster.ranks(2, of: 1)

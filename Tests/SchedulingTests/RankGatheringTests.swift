@@ -11,7 +11,6 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// How a task gets its nodes.
 @Suite struct RankGatheringTests {
     private let task = FileCluster.task(1)
 

@@ -8,7 +8,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What becomes of the free nodes while a task waits for several.
+/// How free nodes are used while a multi-node task waits.
 @Suite struct RankWaitingTests {
     private let task = FileCluster.task(1)
 
@@ -68,7 +68,7 @@ import Testing
         #expect(cluster.hasStarted(4) && !cluster.hasStarted(3))
     }
 
-    @Test func `a higher priority passes`() throws {
+    @Test func `a higher priority overtakes a waiting multi-node task`() throws {
         let (cluster, _) = try waiting(timeout: nil)
         var urgent = whole()
         urgent.priority = 1
@@ -230,7 +230,7 @@ import Testing
         try #require(cluster.wasStopped(victim))
         cluster.end(blocker)
         if count > 1 {
-            // Rank 0 has a container, which must go first.
+            // Rank 0 already has a container, which must exit first.
             let zero = (node: 2, id: try #require(cluster[2].commands.first).id)
             cluster.pass(10) { cluster[2].commands.count > 1 }
             cluster.end(zero, code: 137)

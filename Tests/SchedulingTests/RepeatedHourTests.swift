@@ -38,7 +38,7 @@ import Testing
         return cluster
     }
 
-    /// The due times that the started runs were told, as minutes of UTC.
+    /// The due times given to the started runs, as minutes of UTC.
     private func started(_ cluster: FileCluster) -> [Int64] {
         let told = cluster.starts.map { cluster.createdSpec(of: $0.id.task)?.environment }
         return (0..<Int64(400)).flatMap { minute in
@@ -93,7 +93,7 @@ import Testing
         #expect(try skips(cluster) == counts.map { RunSkip(.missed, count: $0) })
     }
 
-    @Test func `a pause, and a run under forbid, hold back the second runs too`() throws {
+    @Test func `a pause, or a run under forbid, also holds back repeated-hour runs`() throws {
         let cluster = try cluster(3, "*/10 * * * *", .forbid, addedAt: 105)
         for minute: Int64 in [110, 120, 130] { cluster.jump(to: minute, wait: 4) }
         #expect(try cluster.scheduleStatus().obstacle?.contains("\(FileCluster.run(170))") == true)
@@ -110,8 +110,8 @@ import Testing
             try skips(cluster) == [RunSkip(.overlap), RunSkip(.paused, count: 4), RunSkip(.paused)])
     }
 
-    /// Only node 2 can run the schedule, and it learns nothing but what the lock answers.
-    @Test func `a stale node starts no second run of a removed schedule`() throws {
+    /// Only node 2 can run the schedule, and it gets no table updates, only the lock's replies.
+    @Test func `a stale node starts no repeated-hour run of a removed schedule`() throws {
         let cluster = try cluster(3, "*/10 * * * *", addedAt: 115, on: 2)
         cluster.stop(2)
         _ = cluster.reply(0, schedule: .remove(Self.id))
@@ -156,7 +156,7 @@ import Testing
     }
 
     @Test
-    func `while a member runs the previous release, a schedule is added as that one reads it`()
+    func `while a member runs the previous release, schedules use that release's format`()
         throws
     {
         let mixed = try cluster(2, "*/30 * * * *", older: .schedules)
@@ -167,7 +167,7 @@ import Testing
         #expect(try cluster(1, "@daily").add(.schedules)?.refusal == nil)
     }
 
-    @Test func `a schedule without second runs keeps its bytes`() throws {
+    @Test func `a schedule without repeated-hour runs keeps its encoding`() throws {
         var spec = ScheduleSpec(cron: "*", zone: "Z", overlap: .allow)
         #expect(spec.encoded == [1, 42, 1, 90, 2, 0, 0])
         spec.repeatsAfter = Self.time(1)

@@ -24,7 +24,7 @@ import Testing
         let large = busy.submit(BusyCluster.task(cores: 4, by: "ben", priority: 1_000))
         let seconds = try #require(busy.secondsUntilStart(of: large, within: 200))
         #expect(seconds <= 72)
-        // Not one more task has started on its node.
+        // No other task has started on the large task's node.
         let node = busy.runs.first { $0.id.task == large }?.node
         #expect(busy.runs.count { $0.node == node } == 5)
         busy.run(for: 3)
@@ -58,7 +58,7 @@ import Testing
         busy.run(for: 60)
         let both = busy.keepers
         #expect(both.count == 2 && both.contains(first[0]))
-        // A third node is due now, but a cluster of four spares only two.
+        // A third keeper is due now, but a cluster of four allows only two.
         busy.run(for: 360)
         #expect(busy.keepers == both && RoomKeepers.countMax(among: 100) == 25)
     }
@@ -74,7 +74,7 @@ import Testing
         try busy.launch(BusyCluster.task(timeout: 500, on: 2))
         busy.submit(BusyCluster.task(cores: 4, priority: 1))
         busy.submit(100) { _ in BusyCluster.task(seconds: 20) }
-        // The second node's timeout ends later, so it does not join in either.
+        // The second node's timeout ends later, so it does not keep room either.
         busy.run(for: 150)
         #expect(busy.keepers == [2])
     }
@@ -89,7 +89,7 @@ import Testing
         #expect(busy.runs.map(\.spec.priority) == [0, 0, 1, 1])
     }
 
-    /// Its row still says that it runs when the node chooses the next task.
+    /// The task's row still says "running" when the node chooses the next task.
     @Test(.slow) func `a task that has just ended is not in its submitter's share`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(by: "ben", on: 1))
@@ -100,7 +100,7 @@ import Testing
         #expect(busy.runs.map(\.spec.submitter) == ["ben", "ana", "ana"])
     }
 
-    /// Cy holds nothing and goes first; ben holds more than ana, and must not follow in the same batch.
+    /// Cy has no share and goes first; ben's share exceeds ana's, so his task must not follow.
     @Test(.slow) func `a later task of a batch does not overtake the large one either`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(on: 1))
@@ -131,7 +131,7 @@ import Testing
         #expect(busy.secondsUntilStart(of: large, within: 96) != nil)
     }
 
-    @Test func `backfilled tasks make no time for further ones`() throws {
+    @Test func `backfilled tasks do not extend the window for further ones`() throws {
         let (busy, large) = try keeping()
         busy.submit(200) { BusyCluster.task(seconds: 15 + $0 % 5, timeout: 20) }
         #expect(busy.secondsUntilStart(of: large, within: 100) != nil)
@@ -170,7 +170,7 @@ import Testing
         busy.run(for: 10)
         let own = try busy.wait(of: large, at: asked)
         #expect(own.kind == .keptRoom && own.reason.hasPrefix("room is kept on node0; "))
-        // What is left of the timeout, and the grace period.
+        // The time left is the rest of the timeout plus the grace period.
         #expect((95...100).contains(try #require(own.timeLeft).seconds))
         let behind = try busy.wait(of: small, at: asked)
         #expect(behind.reason == "room is kept on node0 for task \(large), which comes first")

@@ -26,7 +26,7 @@ import Testing
         cluster.submit(2, FileCluster.plain())
         try cluster.finish(FileCluster.task(2))
         cluster.add(FileCluster.scheduled())
-        // Halfway there is an outage of more runs than the lock is told of at once.
+        // Halfway, an outage misses more runs than one lock request can carry.
         let (half, outage) = (Self.runCount / 2, Int64(5_000))
         for number in 1...Self.runCount {
             let minute = number > half ? number + outage : number

@@ -100,7 +100,7 @@ import Testing
         #expect(try cluster.skips() == [1: RunSkip(.missed), 2: RunSkip(.missed)])
     }
 
-    /// Node 2 starts the run, and is lost before any table has heard of that.
+    /// Node 2 starts the run, and is lost before any other replica learns of it.
     @Test(.slow, arguments: [nil, NodeMutation.skipsStartedRuns])
     func `a run that has started is never recorded as skipped`(mutation: NodeMutation?) throws {
         let cluster = try cluster(3, FileCluster.scheduled(on: 2), mutation: mutation)
@@ -132,7 +132,7 @@ import Testing
         #expect(cluster.startedMinutes == [150, 1_590])
     }
 
-    // MARK: Nodes that know less, or know wrong
+    // MARK: Stale nodes and wrong clocks
 
     @Test(.slow, arguments: [nil, NodeMutation.trustsRunRows])
     func `a wrong clock or an early record starts nothing, and uses up no run`(
@@ -174,9 +174,9 @@ import Testing
         #expect(cluster.startedMinutes == [5])
     }
 
-    /// The client repeats itself at node 2, which has not heard of the schedule, a minute later.
+    /// A minute later the client retries at node 2, which does not know the schedule yet.
     @Test(.slow)
-    func `a schedule that two nodes took in with different starts runs each minute once`()
+    func `a schedule accepted twice with different starts runs each minute once`()
         throws
     {
         let cluster = try FileCluster(3, isReadable: true)
@@ -192,7 +192,7 @@ import Testing
         #expect(cluster.add(spec, at: 1)?.copies == 3)
     }
 
-    @Test(.slow) func `a run waits for one from before the start that its node knows`() throws {
+    @Test(.slow) func `a run waits for one that predates the start its node knows`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         cluster.loses = { $0 == 2 && $2.contains("\(FileCluster.schedule)") }
         cluster.add(FileCluster.scheduled(), at: 2)
@@ -205,9 +205,9 @@ import Testing
         #expect(cluster.startedMinutes == [1, 2])
     }
 
-    /// Node 2 is the first to take it in, and is down when the first run is due.
+    /// Node 2 accepts the schedule first, and is down when the first run is due.
     @Test(.slow)
-    func `of two starts the earlier counts, and its skip spares the runs of the later`()
+    func `the earlier of two start times wins, and its skip spares the later one's runs`()
         throws
     {
         let cluster = try FileCluster(3, isReadable: true)
@@ -225,7 +225,7 @@ import Testing
         #expect(try cluster.skips() == [1: RunSkip(.missed, count: 2)])
     }
 
-    /// Only node 2 can run the schedule, and it learns nothing but what the lock answers.
+    /// Only node 2 can run the schedule, and it gets no table updates, only the lock's replies.
     @Test(
         .slow, arguments: [(nil, false), (nil, true), (NodeMutation.removesScheduleOnFlag, false)])
     func `a stale node starts no run of a removed schedule`(
@@ -247,7 +247,7 @@ import Testing
         for minute: Int64 in 1...2 { cluster.jump(to: minute) }
         #expect(cluster.starts.isEmpty == (mutation == nil))
         guard isCollected else { return }
-        // It can end the schedule by itself, as it must if the other tables are lost.
+        // The stale node can end the schedule alone, as it must if the other replicas are lost.
         _ = cluster.reply(2, .schedule(.remove(Self.id)))
         cluster.run(for: .seconds(30))
         #expect(try cluster.node(2) { $0.table.openTasks.isEmpty })

@@ -35,7 +35,7 @@ import Testing
             }
         }
         let id = cluster.ask(0, .schedule(request))
-        // One more old reading was queued behind the request, and the next is long in coming.
+        // One more stale reading is queued behind the request, and the next one is late.
         if stale == .ownClock { cluster.tell(0, .wallClock(old)) }
         cluster.run(for: stale == .ownClock ? .milliseconds(500) : .microseconds(1))
         cluster.tell(0, .wallClock(cluster.wallTime(of: 0)))

@@ -21,7 +21,7 @@ import Testing
         return spec
     }
 
-    /// Plays one of the driver's intervals, and returns how many tasks had started before it ended.
+    /// Simulates one measurement interval, and returns the number of tasks started so far.
     private func tick(_ cluster: FileCluster, cpu: UInt32 = 0, mebibytes: UInt64? = 1) -> Int {
         cluster.run(for: .seconds(2))
         let running = cluster.starts.map(\.id)
@@ -49,7 +49,7 @@ import Testing
         #expect((0..<5).allSatisfy { _ in tick(cluster, cpu: 990) == 2 })
     }
 
-    @Test func `members weigh what the first ones grew to, and smaller tasks pass them`() throws {
+    @Test func `members count at the first ones' grown size, and smaller tasks pass them`() throws {
         let cluster = try cluster()
         cluster.submit(1, plain(members: 12))
         let counts = [50, 100, 150, 150, 150, 150, 150].map { tick(cluster, mebibytes: $0) }
@@ -64,7 +64,7 @@ import Testing
         #expect((0..<12).map { _ in tick(cluster, mebibytes: nil) }.last == 6)
     }
 
-    @Test func `short members open the node without a measurement`() throws {
+    @Test func `short members ramp the node up without a measurement`() throws {
         let cluster = try cluster()
         cluster.submit(1, plain(members: 100))
         for index in 0..<8 {
@@ -75,7 +75,7 @@ import Testing
         #expect(tick(cluster) == 8 + 16)
     }
 
-    @Test func `head jobs and tasks that name a resource neither wait nor weigh`() throws {
+    @Test func `head jobs and tasks with an explicit resource bypass slow start`() throws {
         let cluster = try cluster()
         var (head, named) = (plain(), plain())
         head.options.hasClient = true

@@ -18,7 +18,7 @@ import Testing
 
     private func task(_ number: UInt64) -> TaskID { TaskID(Wide128(high: 1, low: number)) }
 
-    /// The wait with the same draws each time.
+    /// The policy's steal delay, with a fixed random seed.
     private func wait(
         _ policy: StealPolicy, load: Double, rank: Int = 0, tasks: Int = 1, cores: Double = 4
     ) -> Duration {
@@ -39,7 +39,7 @@ import Testing
     }
 
     @Test(arguments: names, TimingProfile.allCases)
-    func `a wait is never negative, and of the first rank within its bound`(
+    func `a wait is never negative, and is bounded at rank 0`(
         name: String, profile: TimingProfile
     ) throws {
         let policy = try #require(StealPolicy.named(name, for: profile))
@@ -66,7 +66,7 @@ import Testing
     }
 
     @Test(arguments: names)
-    func `the same draws give the same wait, and a later rank none that is shorter`(
+    func `a wait is deterministic, and never shorter at a later rank`(
         name: String
     ) throws {
         let policy = try #require(StealPolicy.named(name))
@@ -130,7 +130,7 @@ import Testing
     }
 
     @Test(arguments: ["none", "random", "memoryless"])
-    func `who looks at nothing waits as long at any load`(name: String) throws {
+    func `a policy that ignores load waits equally long at any load`(name: String) throws {
         let policy = try #require(StealPolicy.named(name))
         #expect(Set(StealPolicyTests.loads.map { wait(policy, load: $0) }).count == 1)
         #expect(wait(policy, load: 0, rank: 5) == wait(policy, load: 0))
@@ -167,7 +167,7 @@ import Testing
         #expect(wait(policy, load: 0.5, tasks: 5, cores: 8) < waits[5], "larger nodes take more")
     }
 
-    @Test func `memoryless waits have the mean and the memory of their kind`() {
+    @Test func `memoryless waits have an exponential mean and tail`() {
         let policy = StealPolicy.memoryless(mean: .milliseconds(20))
         var generator = SeededGenerator(seed: 5)
         let waits = (0..<20_000).map { _ in
@@ -175,12 +175,12 @@ import Testing
         }
         let mean = waits.reduce(0, +) / 20_000
         #expect(abs(mean - 0.02) < 5 * 0.02 / 141)
-        // e^−1 of them last longer than the mean, and e^−2 longer than twice that.
+        // A share of e^−1 of the waits exceeds the mean, and e^−2 exceeds twice the mean.
         #expect(abs(Double(waits.count { $0 > 0.02 }) / 20_000 - 0.36788) < 0.02)
         #expect(abs(Double(waits.count { $0 > 0.04 }) / 20_000 - 0.13534) < 0.02)
     }
 
-    @Test func `each rank holds as many as all the earlier ones together, evenly spread`() {
+    @Test func `each rank has as many nodes as all earlier ranks together, evenly spread`() {
         let policy = StealPolicy.proportional(StealPolicyTests.plain)
         let lags = (0..<64).map(policy.lag)
         #expect(lags[..<8] == [0, 0.25, 0.5, 0.75, 1, 1.25, 1.5, 1.75])
@@ -189,7 +189,7 @@ import Testing
             (0...4).map { rank in lags.count { Int($0) == rank } } == [4, 4, 8, 16, 32])
     }
 
-    @Test func `the first candidate waits for nobody while it has no task`() {
+    @Test func `an idle first candidate does not wait`() {
         let policy = StealPolicy.proportional(StealPolicyTests.plain)
         func wait(_ lag: Double, tasks: Int) -> Duration {
             var generator = SeededGenerator(seed: 1)

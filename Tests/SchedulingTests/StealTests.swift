@@ -13,7 +13,7 @@ import Testing
 @testable import Table
 
 extension StealQueue {
-    /// What `scanWindow` visits, after `oldest` has corrected the index and agreed on the first.
+    /// The candidates that `scanWindow` visits; also checks that `oldest` returns the first.
     fileprivate mutating func window(fitting room: Resources) -> [Candidate] {
         let first = oldest(fitting: room)?.task
         var found: [Candidate] = []
@@ -37,7 +37,7 @@ extension StealQueue {
             generator: SeededGenerator(seed: 1))
     }
 
-    /// The task whose turn it is, on a node of the first rank for all but these.
+    /// The task that a node picks next, given its rank for each task (0 by default).
     private func next(in queue: inout StealQueue, ranks: [Int: Int] = [:]) -> TaskID? {
         func turn(_ candidate: StealQueue.Candidate) -> Instant {
             candidate.turn(lag: Double(ranks[Int(candidate.task.value.low)] ?? 0))
@@ -56,7 +56,7 @@ extension StealQueue {
         #expect(next(in: &queue, ranks: [1: 3]) == task(1))
     }
 
-    @Test func `a stream of tasks of the first rank passes over none of the last for ever`() {
+    @Test func `a stream of rank-0 tasks does not starve a task of a later rank`() {
         var queue = StealQueue()
         insert(0, into: &queue)
         for number in 1...1_000 {
@@ -117,7 +117,7 @@ extension StealQueue {
         #expect(queue[task(1)]?.notBefore == Instant(nanoseconds: 50))
     }
 
-    @Test func `what is put off hides nothing, and comes back to its place`() {
+    @Test func `a postponed task hides no other, and returns to its place`() {
         var queue = StealQueue()
         let count = StealQueue.windowCount
         for number in 0...count { insert(number, into: &queue) }
@@ -147,7 +147,7 @@ extension StealQueue {
         #expect(queue.window(fitting: .defaultRequest).first?.task == task(3))
     }
 
-    /// What a queue holds, written down without any haste.
+    /// A naive model of the steal queue.
     private struct PlainQueue {
         var tasks: [(task: TaskID, resources: Resources, backoff: Instant)] = []
 
@@ -176,7 +176,7 @@ extension StealQueue {
             let chosen = plain.tasks.indices.randomElement(using: &random)
             switch Int.random(in: 0..<16, using: &random) {
             case 0..<9:
-                // Long rows of large tasks, and few small ones.
+                // Long runs of large tasks, with few small ones.
                 let resources = amount(below: step % 64 == 0 ? 4 : 9)
                 queue.insert(
                     task(step), resources: resources, at: now,
@@ -200,7 +200,7 @@ extension StealQueue {
         }
     }
 
-    @Test func `void postponements do not pile up`() {
+    @Test func `stale postponements do not pile up`() {
         var queue = StealQueue()
         insert(1, into: &queue)
         let countMax = StealQueue.backoffsSlack + 2
@@ -215,7 +215,7 @@ extension StealQueue {
 }
 
 @Suite struct StealerTests {
-    /// All nodes of a cluster start again, and each is offered the whole backlog before it knows anybody.
+    /// After a cluster-wide restart, each node sees the whole backlog before it knows any peer.
     @Test(.slow) func `nodes that learn of each other after their tasks prefer different ones`()
         throws
     {
@@ -241,13 +241,13 @@ extension StealQueue {
             #expect(rank == tasks.map { Int(stealer.lag(for: $0)) }.min())
             choices[choice.task, default: 0] += 1
         }
-        // As many as have the first rank for a task.
+        // At most the nodes with rank 0 for a task may choose it.
         let candidates = Int(try #require(policy.rule.candidates))
         #expect(choices.values.allSatisfy { $0 <= candidates }, "\(choices.values)")
     }
 
-    /// A machine is gone that ran many tasks which wait for it: the lock grants none of them.
-    @Test func `claims that are denied keep the node from no newer task`() throws {
+    /// A lost machine held many tasks that wait for it, so the lock denies all claims on them.
+    @Test func `denied claims do not block a newer task`() throws {
         var stealer = Stealer(
             policy: .none, capacity: Resources(cpuMillis: 4_000, memoryBytes: 4 << 30))
         let tasks = (0...UInt64(Stealer.windowCount)).map { TaskID(Wide128(high: 1, low: $0)) }
@@ -266,8 +266,8 @@ extension StealQueue {
         #expect(stealer.nextPass == now + .seconds(20))
     }
 
-    /// Each node has a small service: there is capacity for the older tasks, and never room.
-    @Test func `tasks that find no room keep the node from no newer one`() throws {
+    /// A small service runs on the node, so the older, whole-node tasks never have room.
+    @Test func `tasks that find no room do not block a newer one`() throws {
         let capacity = Resources(cpuMillis: 8_000, memoryBytes: 8 << 30)
         var stealer = Stealer(policy: .none, capacity: capacity)
         stealer.reserve(.defaultRequest)
@@ -289,8 +289,8 @@ extension StealQueue {
         #expect(oldest?.task == tasks.first)
     }
 
-    /// Another program uses two thirds of the machine, which the node does not know as its own.
-    @Test func `memory is given to one task, though its program has yet to take it`() throws {
+    /// A program outside Magpie uses two thirds of the machine's memory.
+    @Test func `free memory is promised to one task only, even before the task uses it`() throws {
         let capacity = Resources(cpuMillis: 64_000, memoryBytes: 64 << 30)
         let large = Resources(cpuMillis: 1_000, memoryBytes: 16 << 30)
         func pressure(available gibibytes: UInt64) -> MachinePressure {
@@ -314,7 +314,7 @@ extension StealQueue {
         stealer.answered(choice.task)
         stealer.remove(choice.task)
         stealer.reserve(large)
-        // The program has begun, and takes its memory at last.
+        // The program has started, but allocates its memory only after several reports.
         for _ in 1..<Stealer.reportsMax {
             stealer.felt(pressure(available: 22))
             #expect(!stealer.hasRoom(for: large))
@@ -322,7 +322,7 @@ extension StealQueue {
         for _ in 0..<Stealer.reportsMax { stealer.felt(pressure(available: 6)) }
         #expect(!stealer.hasRoom(for: large))
         stealer.release(large, reservedAfter: 1)
-        // What it has given back is seen with the next report.
+        // Freed memory counts only after the next pressure report.
         #expect(!stealer.hasRoom(for: large))
         stealer.felt(pressure(available: 22))
         #expect(stealer.hasRoom(for: large))
@@ -354,14 +354,14 @@ extension StealQueue {
         #expect(stealer.hasRoom(for: large))
     }
 
-    /// As on every node of which others have ended a task: it was put off, and closed at once.
-    @Test func `a task that was put off and is gone wakes no node with a backlog`() {
+    /// Common when another node ends a task: it is postponed, then closed at once.
+    @Test func `a postponed task that was removed does not wake a node with a backlog`() {
         let capacity = Resources(cpuMillis: 4_000, memoryBytes: 4 << 30)
         var stealer = Stealer(policy: .none, capacity: capacity)
         let now = Instant.zero
         let tasks = (0..<3).map { TaskID(Wide128(high: 1, low: $0)) }
         for task in tasks {
-            // There is room for none of them.
+            // None of the tasks fits the node.
             stealer.offer(
                 task, resources: capacity + capacity, at: now, generator: SeededGenerator(seed: 1))
         }
@@ -427,7 +427,7 @@ extension StealQueue {
             task: TaskID(Wide128(high: 1, low: 1)), token: FencingToken(generation: 1, index: 4))
     }
 
-    @Test func `messages come back as they were`() throws {
+    @Test func `messages round-trip through the codec`() throws {
         let chunk = LogChunk(
             entries: [
                 LogEntry(stream: .stderr, time: WallTime(milliseconds: 5), bytes: [1, 2])

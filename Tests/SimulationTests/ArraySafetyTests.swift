@@ -4,11 +4,11 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs that consist of arrays and dependents: the checks see every path, and notice every broken rule.
+/// Simulations of arrays and dependent tasks must cover every path and catch every mutation.
 @Suite(.slow) struct ArraySafetyTests {
-    /// A small run; its seed is one that does what the test looks for.
+    /// A small simulation whose seed reaches the case under test.
     struct Run: Sendable {
-        /// The search goes on from there when traces have changed.
+        /// The first seed to try; later ones are searched if traces have changed.
         var seed: UInt64 = 1
         var faults: [FaultKind] = []
         var tasks = 40

@@ -71,7 +71,7 @@ import Testing
         #expect(starts(jobs) == [0, 100, 2, 110])
     }
 
-    @Test func `nothing passes behind a task without a timeout`() {
+    @Test func `nothing backfills while a running task has no timeout`() {
         let jobs = [
             Job(at: 0, cores: 2, runs: 100), Job(at: 1, cores: 4, runs: 10, timeout: 10),
             Job(at: 2, cores: 1, runs: 1, timeout: 1),
@@ -159,7 +159,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [BackfillQueue.lookAheadMax - 1, BackfillQueue.lookAheadMax])
-    func `a pass looks only so far`(waiting: Int) {
+    func `a pass has a bounded look-ahead`(waiting: Int) {
         let jobs =
             [Job(at: 0, cores: 3, runs: 100, timeout: 100)]
             + Array(repeating: Job(at: 1, cores: 4, runs: 1, timeout: 1), count: waiting)

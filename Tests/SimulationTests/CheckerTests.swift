@@ -6,7 +6,7 @@ import Testing
 
 @testable import Reports
 
-/// A checker that can't fail is worth nothing: each check is shown what it must notice.
+/// Feeds each check a violation that it must detect.
 @Suite struct CheckerTests {
     private let task = TaskID(Wide128(high: 0, low: 1))
 
@@ -73,7 +73,7 @@ import Testing
         #expect(checker.violation?.time == 6)
     }
 
-    @Test func `a copy that stands still with its machine does not count until it goes on`() {
+    @Test func `a copy on a suspended machine does not count until it resumes`() {
         var checker = Checker()
         checker.started(container(1), on: "n1", at: 0)
         checker.suspended(container(1), on: "n1")
@@ -97,7 +97,7 @@ import Testing
 
     @Test(
         .slow, arguments: [(7, 9, false), (8, 9, true), (7, 10, true)] as [(UInt64, UInt64, Bool)])
-    func `a committed entry that is another one elsewhere or later is noticed`(
+    func `a committed entry that differs between nodes or over time is noticed`(
         term: UInt64, print: UInt64, isCaught: Bool
     ) {
         var checker = Checker()
@@ -175,7 +175,7 @@ import Testing
             Lie(state: .failed, isLie: true),
             Lie(state: .running, isLie: false),
         ])
-    func `an end that is not true is noticed`(row: Lie) {
+    func `an impossible final state is noticed`(row: Lie) {
         var checker = Checker()
         checker.saw(
             status(row.state, restart: row.restart), wasCancelWished: row.wasCancelWished,

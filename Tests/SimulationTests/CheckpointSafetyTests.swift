@@ -4,17 +4,17 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs in which tasks have checkpoints: the checks notice every broken rule.
+/// Simulations with checkpoints, in which every mutation must be caught.
 @Suite(.slow) struct CheckpointSafetyTests {
     struct Broken: Sendable, CustomTestStringConvertible {
         var mutation: NodeMutation
         var faults: [FaultKind] = []
         var nodes = 3
         var tasks = 60
-        /// A seed that notices it; the search goes on from there when traces have changed.
+        /// The first seed to try; later ones are searched if traces have changed.
         var seed: UInt64 = 1
         var hasRanks = false
-        /// How many of the tasks have checkpoints.
+        /// The fraction of tasks that have checkpoints.
         var share = 0.2
         var hasOversized = false
         var message: String

@@ -4,7 +4,7 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// The command line, from outside: what it prints, what it refuses, what it leaves behind.
+/// Black-box tests of the `simulate` command: output, refusals and files.
 @Suite(.timeLimit(.minutes(60))) struct CommandTests {
     private struct Result {
         var code: Int32
@@ -18,7 +18,7 @@ import Testing
 
     /// A study that is there in every checkout.
     private static let studyFile = StudyCatalog.files[0].path
-    /// One with 24 runs for each seed, on machines with four cores.
+    /// A study with 24 runs for each seed, on machines with four cores.
     private static let small =
         StudyCatalog.files.first { $0.lastPathComponent == "small.yaml" }?.path ?? ""
 
@@ -48,10 +48,11 @@ import Testing
         #expect(summary(first.output)?.contains("trace ") == true)
     }
 
-    /// In 1861 a session keeps a forfeited claim; in 1203 a stale node cancels a member that has run.
+    /// Regression seeds.
     ///
-    /// In 126 a restarted sole voter, whose clock is fast, reaches none of its peers.
-    /// In 256 a member that has resumed from a checkpoint keeps its row.
+    /// 1861: a session keeps a forfeited claim. 1203: a stale node cancels a member that has run.
+    /// 126: a restarted sole voter with a fast clock reaches no peer. 256: a member that resumed
+    /// from a checkpoint keeps its row.
     @Test(.slow, arguments: ["1861", "1203", "126", "256"])
     func `a seed that has shown a fault is clean`(seed: String) async throws {
         let options = [
@@ -60,11 +61,7 @@ import Testing
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
-    /// In 812300011 a stale node shortens the wait for inputs.
-    ///
-    /// In 930120057 a preempted task, whose program has exited, is also killed for its memory.
-    /// In 930120177 a task has its parent's outputs, but no node can send their marks.
-    /// A stale node claims an ended rank; clocks stop agreeing under a due run; a chunk's row is lost.
+    /// The bugs: a stale node claims an ended rank, clocks diverge, a chunk's row is lost.
     @Test(.slow, arguments: ["653000526", "653000776", "653000980"])
     func `a seed that has shown a fault after an outage is clean`(seed: String)
         async throws
@@ -79,7 +76,12 @@ import Testing
         #expect(try await simulate(["run"] + options).code == 0)
     }
 
-    /// In 641230535 a full disk keeps a collected record until the next start.
+    /// Regression seeds.
+    ///
+    /// 812300011: a stale node shortens the wait for inputs. 930120057: a preempted task that has
+    /// exited is also killed for its memory. 930120177: a task has its parent's outputs, but no
+    /// node can send their marks. 641230535: a full disk keeps a collected record until the next
+    /// start.
     @Test(.slow, arguments: ["812300011", "930120057", "930120177", "641230535"])
     func `a larger seed that has shown a fault is clean`(seed: String) async throws {
         let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--unpaused"]
@@ -95,7 +97,7 @@ import Testing
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }
         for word in help.split(whereSeparator: { !isOfWord($0) }) where word.hasPrefix("--") {
-            // An option that changes the run must be part of this test, and so of the command.
+            // Every option that changes the run must be in this test, and so in the replay command.
             let isOfTheRun = !["--seed", "--seeds", "--trace", "--help"].contains(word)
             #expect(!isOfTheRun || options.contains(String(word)), "\(word) is not replayed")
         }

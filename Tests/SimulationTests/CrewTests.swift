@@ -7,7 +7,7 @@ import Testing
 @Suite(.timeLimit(.minutes(60))) struct CrewTests {
     private struct Enough: Error {}
 
-    @Test func `what has not begun is left undone once a result can't be taken`() async {
+    @Test func `work that has not started is dropped once the consumer throws`() async {
         let begun = Mutex(0)
         var taken = 0
         await #expect(throws: Enough.self) {

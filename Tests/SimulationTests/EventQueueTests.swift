@@ -29,7 +29,7 @@ import Testing
             queue.insert(number, at: time)
             waiting.append((time, number))
             guard random.next() % 3 == 0 else { continue }
-            // The first of the earliest, as `min` finds it.
+            // Expect the earliest event; `min` breaks ties by insertion order.
             let first = waiting.indices.min { waiting[$0].time < waiting[$1].time }
             let expected = first.map { waiting.remove(at: $0) }
             let popped = queue.popFirst()

@@ -9,7 +9,7 @@ import Testing
     struct Row: Sendable {
         let name: String
         let adjust: @Sendable (inout Scenario) -> Void
-        /// Whether a run has done that kind of work.
+        /// Whether a run has exercised this workload.
         let isUsed: @Sendable (Counts) -> Bool
 
         init(
@@ -39,7 +39,7 @@ import Testing
             "checkpoints", { ($0.checkpointChance, $0.checkpointShare) = (1, 0.6) },
             isUsed: has(.checkpointRecorded)),
         Row("devices", { $0.deviceChance = 1 }, isUsed: { $0.deviceAssignments > 0 }),
-        // Its sweeps are arrays, which the checks follow only in a run with a share of those.
+        // The sweeps are arrays, which are checked only if `arrayShare` is above zero.
         Row(
             "bad machines",
             {
@@ -62,7 +62,7 @@ import Testing
     @Test(arguments: workloads.indices)
     func `a few seeds of a workload keep the promises`(number: Int) {
         let workload = Self.workloads[number]
-        // Each has seeds of its own, and so other faults.
+        // Each workload gets its own seeds, and so different faults.
         let reports = [2 * number + 1, 2 * number + 2].map { seed in
             var scenario = Scenario(seed: UInt64(seed), nodeCount: 3, taskCount: 25)
             (scenario.safetyPhase, scenario.awaitsCleanup) = (.seconds(15), false)

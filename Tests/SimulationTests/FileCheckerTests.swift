@@ -5,7 +5,7 @@ import Testing
 
 @testable import Reports
 
-/// The checks on outputs and history are shown what they must notice, and what they must allow.
+/// Feeds the checks on outputs and history cases that they must detect or allow.
 @Suite struct FileCheckerTests {
     private static let task = TaskID(Wide128(high: 0, low: 1))
     private static let second: Int64 = 1_000_000_000

@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs in which most tasks have files: the checks see every path, and notice every broken rule.
+/// Simulations in which most tasks have files must cover every path and catch every mutation.
 @Suite(.slow) struct FileSafetyTests {
     private static func scenario(
         _ seed: UInt64, nodes: Int, tasks: Int, faults: [FaultKind], seconds: Int
@@ -27,7 +27,7 @@ import Testing
         var nodes = 3
         var tasks = 20
         var seconds = 10
-        /// A seed that notices it; the search goes on from there when traces have changed.
+        /// The first seed to try; later ones are searched if traces have changed.
         var seed: UInt64 = 1
         var message: String
         var testDescription: String { mutation.rawValue }
@@ -110,7 +110,7 @@ import Testing
         var testDescription: String
         var faults: [FaultKind] = []
         var seconds = 15
-        /// A seed that takes all the paths; the search goes on from there when traces have changed.
+        /// A seed that covers all paths; later ones are searched if traces have changed.
         var seed: UInt64 = 1
         var paths: Set<FileActivity>
         var adjust: @Sendable (inout Scenario) -> Void = { _ in }

@@ -3,7 +3,6 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// What nodes say to each other when nobody wants anything of them.
 @Suite(.slow) struct IdleTests {
     /// IP packets that a node sends in a second, in a cluster without tasks.
     ///
@@ -15,7 +14,7 @@ import Testing
         scenario.profile = .lan
         let world = World(scenario)
         world.form()
-        // Until the first leases, which are longer, are over.
+        // Run until the longer initial leases have expired.
         world.run(until: world.now + 150_000_000_000)
         let before = world.counts
         let span: Int64 = 200

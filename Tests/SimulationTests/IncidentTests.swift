@@ -3,7 +3,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// What happens to machines during a study.
+/// Machine incidents during a study: losses, slowdowns and partitions.
 @Suite struct IncidentTests {
     private func study(_ settings: [(String, String)]) throws -> FairnessStudy {
         var study = FairnessStudy(seed: 4, nodeCount: 5, taskCount: 60, load: 0.5)
@@ -23,7 +23,7 @@ import Testing
         ])
         #expect(abs(seconds(World.study(alone).timeline.first) - 10) < 1e-6)
         try alone.set("incidents", to: "slow(at=25s, share=1, speed=0.5)")
-        // Five seconds are done, the other five take ten.
+        // Five seconds of work are done before the slowdown; the other five take ten.
         #expect(abs(seconds(World.study(alone).timeline.first) - 15) < 0.1)
         try alone.set("incidents", to: "slow(at=25s, share=1, speed=0.5, for=4s)")
         #expect(abs(seconds(World.study(alone).timeline.first) - 12) < 0.1)
@@ -46,7 +46,7 @@ import Testing
         #expect(lost.count == 2)
     }
 
-    @Test(.slow) func `of what a lost machine ran few ask before the lock says that it is free`()
+    @Test(.slow) func `few nodes ask for a lost machine's tasks before the lock frees them`()
         throws
     {
         var study = try study([
@@ -61,7 +61,7 @@ import Testing
             #expect(result[.reruns] > 0)
             requests += result[.lockRequests] / 6
         }
-        // 1.9; where everybody asks as soon as the machine looks dead, it is 2.9.
+        // Measured: 1.9. It is 2.9 if all nodes ask as soon as the machine looks dead.
         #expect(requests < 2.4, "\(requests)")
     }
 
@@ -75,7 +75,7 @@ import Testing
         #expect(working.count == 5)
     }
 
-    @Test(.slow) func `what is cut off goes on when the cut is mended`() throws {
+    @Test(.slow) func `partitioned machines go on when the partition heals`() throws {
         let study = try study([("incidents", "partition(at=10s, share=0.4, for=40s)")])
         let result = World.study(study)
         #expect(result.violation == nil)
@@ -92,7 +92,7 @@ import Testing
     }
 
     @Test(arguments: ["loss", "slow(at=5s,share=0.25,for=2s,speed=0.25)", "partition(at=90s)"])
-    func `incidents are written as they are read`(text: String) throws {
+    func `incidents round-trip through text`(text: String) throws {
         #expect(try StudyIncident(text: text).text == text)
     }
 }

@@ -51,7 +51,7 @@ import Testing
             ),
             (["probe_scale": "2", "incidents": "loss"], "probe_scale would slow the recovery"),
         ] as [([String: String], String)])
-    func `what would mislead is refused`(settings: [String: String], reason: String) throws {
+    func `misleading settings are refused`(settings: [String: String], reason: String) throws {
         #expect(try #require(try study(settings).problem).description.hasPrefix(reason))
     }
 
@@ -105,7 +105,7 @@ import Testing
         #expect(run([(0, 2, 5)]).result(FairnessStudy()).measures[.largeWaitP95] == nil)
     }
 
-    @Test func `a stop is a reversal if it answers the other user's within a quarter hour`() {
+    @Test func `a preemption is a reversal if it answers the other user's within 15 minutes`() {
         var run = run([(0, 2, 500), (1, 2, 500), (2, 2, 600)])
         run.users[0].isPreemptible = true
         run.spans.append(StudyRun.Span(node: 0, task: 0, from: 0, to: 200 * Self.second))

@@ -44,7 +44,7 @@ import Testing
     }
 
     @Test func `nodes are as busy as their cores were`() {
-        // The first is busy for 5 of 10 s; of the second one core for 4 s, then both for 4 s.
+        // Node 0 is busy for 5 of 10 s. Node 1 uses one core for 4 s, then both for 4 s.
         let run = MeasureTests.run(
             [
                 MeasureTests.task(0, at: 0, lasting: 5), MeasureTests.task(1, at: 0, lasting: 8),
@@ -65,7 +65,7 @@ import Testing
         #expect(near(result.imbalance.first { $0.seconds == 6 }?.deviation, 0.5))
     }
 
-    @Test func `equal shares are fair, and one who has all is not`() {
+    @Test func `equal shares are fair, and a monopoly is not`() {
         #expect(near(Statistics.jain([0.3, 0.3, 0.3]), 1))
         #expect(near(Statistics.gini([0.3, 0.3, 0.3]), 0))
         #expect(near(Statistics.jain([0, 0, 0.9]), 1.0 / 3))
@@ -89,7 +89,7 @@ import Testing
         #expect(near(result[.waitMean], 2))
         #expect(near(result[.waitP50], 2))
         #expect(near(result[.waitMax], 4))
-        // A task of no time at all counts as one of a second.
+        // A task of zero duration counts as one second.
         #expect(result.slowdowns == [1.5, 1, 4])
         #expect(result.responses == [6, 4])
         #expect(near(result[.responseMean], 5))
@@ -106,12 +106,12 @@ import Testing
         #expect(run.result(FairnessStudy()).responses.isEmpty)
     }
 
-    @Test func `who waits for long beside a fair wait has starved`() {
+    @Test func `a task starves if it waits much longer than its fair wait`() {
         var run = MeasureTests.run(
             [MeasureTests.task(0, at: 0, lasting: 1), MeasureTests.task(1, at: 0, lasting: 1)],
             [MeasureTests.span(0, 0, 6, 7), MeasureTests.span(1, 1, 6, 7)])
         #expect(run.result(FairnessStudy()).measures[.starved] == nil)
-        // Fair times of 1 s and of 2 s, waits of 6 s: six times the one, three times the other.
+        // Both tasks wait 6 s: six times a fair time of 1 s, and three times one of 2 s.
         run.fairWaits = [0, MeasureTests.second]
         var study = FairnessStudy()
         #expect(run.result(study)[.starved] == 0.5)
@@ -129,7 +129,7 @@ import Testing
             ], [MeasureTests.span(1, 1, 0, 5), MeasureTests.span(0, 0, 0, 10)])
         run.users = [StudyUser("anna"), StudyUser("ben", weight: 2)]
         let result = run.result(FairnessStudy())
-        // Of 30 core-seconds anna has 10; of 20 GiB-seconds ben has 5, of the cores 5.
+        // anna has 10 of 30 core-seconds; ben has 5 of them, and 5 of 20 GiB-seconds.
         #expect(near(result.users[0].dominantShare, 1.0 / 3))
         #expect(near(result.users[1].dominantShare, 0.25))
         let shares = [1.0 / 3, 0.125]
@@ -164,7 +164,7 @@ import Testing
         #expect(near(measures[.lockRequestsPerStart], 1.5))
     }
 
-    @Test func `what was cut short is made again, and the node's absence is not idleness`() {
+    @Test func `an interrupted task counts as a rerun, and a node's absence is not idleness`() {
         var run = MeasureTests.run(
             [MeasureTests.task(0, at: 0, lasting: 8), MeasureTests.task(1, at: 0, lasting: 10)],
             [
@@ -183,8 +183,8 @@ import Testing
         #expect(near(result.imbalance.first { $0.seconds == 6 }?.deviation, 0))
     }
 
-    @Test func `the imbalance is back when it is as small as before, for a while`() {
-        // A node of two cores holds one or two tasks, the other one none for twenty seconds.
+    @Test func `convergence is reached when the imbalance stays as small as before`() {
+        // One node is busy throughout, and the other is idle from second 20 to 26.
         var tasks: [StudyRun.Task] = []
         var spans: [StudyRun.Span] = []
         for (node, from, to) in [(0, 0, 20), (1, 0, 40), (1, 0, 20), (0, 26, 40)] {
@@ -200,14 +200,14 @@ import Testing
             return run.result(FairnessStudy()).measures[.convergence]
         }
         #expect(near(convergence(from: 20, to: 20), 6))
-        // It is looked for after the end, and compared with what was before the beginning.
+        // Convergence is measured from the disturbance's end, against the state before it.
         #expect(near(convergence(from: 20, to: 22), 4))
         #expect(near(convergence(from: 20, to: 30), 0))
         run.disturbance = 38 * MeasureTests.second...38 * MeasureTests.second
         #expect(run.result(FairnessStudy()).measures[.convergence] == nil)
     }
 
-    @Test func `a very long run is looked at less often`() {
+    @Test func `a very long run is sampled less often`() {
         var run = MeasureTests.run([], [])
         run.lastSubmission = Int64(StudyRun.sampleCountMax) * MeasureTests.second / 2
         #expect(run.result(FairnessStudy()).imbalance.count == StudyRun.sampleCountMax)
@@ -236,7 +236,7 @@ import Testing
         #expect(near(result[.claimDelayP50], 0.25))
     }
 
-    @Test func `several runs say a mean, and how far it may be off`() throws {
+    @Test func `several runs give a mean and a confidence interval`() throws {
         let run = MeasureTests.run([], [])
         let results = [9.0, 10, 11].map { value in
             var result = run.result(FairnessStudy())

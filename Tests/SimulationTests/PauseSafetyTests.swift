@@ -39,7 +39,7 @@ import Testing
         #expect(messages.contains { $0.contains("within its patience") })
     }
 
-    @Test func `a leader that drops an attempt in vain is noticed`() {
+    @Test func `a leader that drops an attempt needlessly is noticed`() {
         let messages = findings {
             ($0.mutation, $0.nodeCount, $0.arrayShare) = (.node(.dropsInVain), 3, 0)
             ($0.rankChance, $0.preemptionChance, $0.hasTimedWork) = (0, 0, false)

@@ -2,7 +2,7 @@ import Testing
 
 @testable import SimulationHarness
 
-/// Axes and plots, from inside: round numbers, and everything within its place.
+/// Unit tests of axes and plots: round ticks, and values within bounds.
 @Suite struct PlotTests {
     private func axis(
         _ values: [Double], _ scale: Axis.Scale = .linear, isTight: Bool = false
@@ -15,7 +15,7 @@ import Testing
         #expect(axis([0, 97]).ticks.map(\.label) == ["0", "20", "40", "60", "80", "100"])
         #expect(axis([0, 23_000]).ticks.map(\.label).last == "25,000")
         #expect(axis([0.5, 900], .logarithmic).ticks.map(\.label).contains("100"))
-        // Less than half a decade has round numbers, for want of powers of ten.
+        // A log axis too short for powers of ten falls back to round numbers.
         #expect(axis([1, 2], .logarithmic).ticks.count >= 4)
     }
 

@@ -37,7 +37,7 @@ import Testing
         #expect(Estimate(samples: [], confidence: 0.95).halfWidth == .infinity)
     }
 
-    @Test func `another mean of few runs may lie further off`() {
+    @Test func `the interval is wider when compared with a mean of few runs`() {
         let exact = Estimate(samples: [9, 10, 11], confidence: 0.95)
         let single = Estimate(samples: [9, 10, 11], confidence: 0.95, runsCompared: 1)
         // √(1/3 + 1) instead of √(1/3).
@@ -55,7 +55,7 @@ import Testing
         #expect((365...395).contains(held), "\(held) of 400")
     }
 
-    @Test func `batches of one run are taken for runs`() {
+    @Test func `batch means of one run are treated as separate runs`() {
         let run = [1.0, 3, 5, 7, 100]
         let estimate = Estimate(run: run, batches: 2, confidence: 0.95)
         #expect(estimate == Estimate(samples: [2, 6], confidence: 0.95))
@@ -78,7 +78,7 @@ import Testing
         .boundedPareto(shape: 1, least: 1, most: 50),
         .heavyTail(shape: 2, mean: 3, spread: 100), .lognormal(mean: 3, sigma: 0.8),
     ])
-    func `draws have the moments that are said`(distribution: Distribution) {
+    func `random draws have the stated moments`(distribution: Distribution) {
         var random = SeededGenerator(seed: 7)
         let draws = (0..<40_000).map { _ in distribution.draw(using: &random) }
         let mean = Statistics.mean(draws)
@@ -149,7 +149,7 @@ import Testing
         #expect(records.map(\.response) == again.map(\.response))
         let numbers = Set(records.map(\.number))
         #expect(numbers.count == 800)
-        // Nobody is passed over for ever.
+        // No job starves.
         #expect(numbers.filter { $0 < 700 }.count == 700)
         #expect(records.allSatisfy { $0.response > 0 })
     }
@@ -165,7 +165,7 @@ import Testing
         }
     }
 
-    @Test func `workers that are drawn are told apart, and all come up`() {
+    @Test func `sampled workers are distinct, and uniformly drawn`() {
         let system = QueueingSystem(setting(workers: 7, seed: 6))
         var counts = [Int](repeating: 0, count: 7)
         var drawn: [Int] = []
@@ -175,7 +175,7 @@ import Testing
             for worker in drawn { counts[worker] += 1 }
         }
         #expect(counts.allSatisfy { (220...380).contains($0) }, "\(counts)")
-        // Who wants more than there are gets all of them, and some twice.
+        // Drawing more workers than exist returns all of them, and some twice.
         system.draw(9, into: &drawn)
         #expect(drawn.prefix(7).sorted() == Array(0..<7))
         #expect(drawn.count == 9 && Set(drawn.suffix(2)).count == 2)
@@ -187,7 +187,7 @@ import Testing
         var random = SeededGenerator(seed: 1)
         let outcome = RumourMongering(siteCount: 2, patience: 3).run(using: &random)
         #expect(outcome.residue == 0)
-        // One useful telling, three useless ones in a row by each of both.
+        // One useful message, then three useless ones from each of the two sites.
         #expect(outcome.traffic == 3.5)
     }
 }

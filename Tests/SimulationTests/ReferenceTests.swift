@@ -7,7 +7,7 @@ import Testing
 @Suite struct ReferenceTests {
     private static let second: Int64 = 1_000_000_000
 
-    /// Executions of jobs of one task each: when they arrive, cores, seconds.
+    /// Schedules single-task jobs, given as (arrival, cores, seconds), and returns their spans.
     private func spans(
         _ jobs: [(at: Int64, cores: Int, lasting: Int64)], cores: [Int], speeds: [Double] = [1],
         by scheduler: some ReferenceScheduler
@@ -34,7 +34,7 @@ import Testing
         let found = spans(
             [(0, 1, 4), (1, 2, 5), (1, 1, 2), (2, 1, 3)], cores: [2], by: CentralQueue())
         let starts = (0..<4).map { (found[$0]?.from ?? -1) / ReferenceTests.second }
-        // The second needs both cores, which are free when the first and the third have ended.
+        // The second job needs both cores, so it waits for the other three to end.
         #expect(starts == [0, 6, 1, 3])
     }
 
@@ -53,7 +53,7 @@ import Testing
     ]
 
     @Test(arguments: schedulers.indices)
-    func `nobody is sent to a worker that is too small`(index: Int) {
+    func `no task is sent to a worker that is too small`(index: Int) {
         let jobs = (0..<30).map { (at: Int64($0), cores: $0 % 2 == 0 ? 3 : 1, lasting: Int64(2)) }
         let found = spans(jobs, cores: [1, 2, 4, 3], by: ReferenceTests.schedulers[index])
         #expect(found.count == 30)
@@ -101,7 +101,7 @@ import Testing
         #expect(World.study(study).waits == result.waits)
     }
 
-    @Test(.slow) func `who knows more waits for less time`() throws {
+    @Test(.slow) func `schedulers with more information give shorter waits`() throws {
         var waits: [String: Double] = [:]
         for name in ReferenceTests.names {
             var sum = 0.0
@@ -113,7 +113,7 @@ import Testing
         #expect(found == found.sorted(), "\(waits)")
     }
 
-    @Test(.slow) func `a study of one line waits as Erlang says`() throws {
+    @Test(.slow) func `a single-queue study waits as Erlang's formula predicts`() throws {
         var samples: [Double] = []
         for seed in 1...10 {
             var study = FairnessStudy(
@@ -133,7 +133,7 @@ import Testing
         #expect(World.study(try study("central"))[.starved] == 0)
     }
 
-    @Test func `incidents are for policies alone`() throws {
+    @Test func `reference schedulers refuse incidents`() throws {
         var study = try study("central")
         try study.set("incidents", to: "loss(at=3s)")
         #expect("\(try #require(study.problem))".hasPrefix("central does not support incidents"))

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Simulate
 
-/// Traces in the Standard Workload Format are replayed, and every change to them is told.
+/// Replay of Standard Workload Format traces, which reports every adjustment to them.
 @Suite final class ReplayTests {
     private static let second: Int64 = 1_000_000_000
     private let folder = FileManager.default.temporaryDirectory

@@ -5,16 +5,15 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// A browser without a window.
 enum Chromium {
     static let path: String? = ["/usr/bin/chromium", "/usr/bin/chromium-browser"].first {
         FileManager.default.isExecutableFile(atPath: $0)
     }
 
-    /// How long it may take; longer than any page needs, so that a hang ends.
+    /// The browser's timeout in seconds, far longer than any page needs.
     private static let secondsMax = 120
 
-    /// The page after its scripts have run, and what the console said.
+    /// Returns the page after its scripts have run, and the console output.
     static func open(_ page: URL) async throws -> (document: String, console: [String]) {
         let profile = page.deletingLastPathComponent().appendingPathComponent("profile")
         let result = try await Subprocess.run(
@@ -34,7 +33,6 @@ enum Chromium {
     }
 }
 
-/// What a browser makes of a report.
 @Suite(
     .slow,
     .enabled(
@@ -42,7 +40,7 @@ enum Chromium {
         "chromium is not installed: NOBODY HAS LOOKED AT THE REPORTS' PAGES"),
     .timeLimit(.minutes(60)))
 struct ReportPageTests {
-    /// Measures boxes, and says in an attribute of the page what is not where it should be.
+    /// A script that lists layout problems in an attribute of the page.
     private static let check = """
         <script>
         const problems = [];
@@ -99,7 +97,7 @@ struct ReportPageTests {
         return (try value("data-plots"), try value("data-problems"), console)
     }
 
-    @Test func `a browser shows every plot whole, and says nothing`() async throws {
+    @Test func `a browser shows every plot whole, with no console output`() async throws {
         let page = StudyReportTests.report.html
         let seen = try await look(at: page)
         #expect(seen.plots == "11")

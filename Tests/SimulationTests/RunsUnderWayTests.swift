@@ -2,7 +2,7 @@ import Testing
 
 @testable import Simulate
 
-/// What is left of a run that ends the process.
+/// What is reported when a simulation run crashes the process.
 @Suite(.timeLimit(.minutes(60))) struct RunsUnderWayTests {
     @Test func `a trap names the run in which it happened, and none that is over`() async {
         let result = await #expect(

@@ -5,7 +5,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Seeds of the whole thing; `Scripts/test --all` runs a hundred more through `simulate`.
+/// Whole-cluster simulations; `Scripts/test --all` runs a hundred more seeds through `simulate`.
 @Suite(.slow) struct SafetyTests {
     @Test(arguments: [1, 7, 24] as [UInt64])
     func `a cluster under faults keeps its promises`(seed: UInt64) {
@@ -14,60 +14,60 @@ import Testing
         #expect(report.counts.events > 1_000)
     }
 
-    /// The profile `local` has one length of lease, so this takes `lan`, with guards that are slow to follow.
+    /// Uses `lan`, with slow guards, since the `local` profile has only one lease length.
     @Test func `a fresh cluster keeps its promises while its leases are shortened`() {
         var scenario = Scenario(seed: 58, nodeCount: 4, taskCount: 20)
         (scenario.profile, scenario.livenessLimit, scenario.isSwarm) = (.lan, .seconds(900), false)
         #expect(World.run(scenario).violation == nil)
     }
 
-    /// Found by a soak: what a newer node wrote is demanded of all once it is back, and not before.
+    /// Found by a soak: a newer node's writes must be on all nodes only once it is back.
     ///
-    /// Nobody hears the newer node; it acknowledges a task by itself, a client asks another node for
-    /// the same task, and a majority without the newer one goes on.
-    @Test func `what a node that is away alone wrote is not lost before it is back`() {
+    /// The newer node is cut off and acknowledges a task alone. A client submits the same task to
+    /// another node, and the majority goes on.
+    @Test func `an isolated node's writes do not count as lost before it returns`() {
         let report = World.run(SafetyTests.found(4_129))
         #expect(report.violation == nil)
         #expect(report.counts.minorities == 1)
     }
 
-    /// Found by a soak: a packet that proves the other life, and what was held until then, are one event.
-    @Test func `a daemon that stops answers first what the same event has brought about`() {
+    /// Found by a soak: one packet both reveals a duplicate instance and releases held replies.
+    @Test func `a stopping daemon first sends the replies that the same event produced`() {
         let report = World.run(SafetyTests.found(100_415))
         #expect(report.violation == nil)
         #expect(report.counts.clonesStopped > 0)
     }
 
-    /// Found by a soak: the copy of a newcomer asked for a token of its own, and the answer was meant for
-    /// a machine that there is not.
+    /// Found by a soak: a joiner's duplicate requested its own token, and the reply was addressed
+    /// to a nonexistent machine.
     @Test func `a copy of a node that is no member yet may join`() {
         let report = World.run(SafetyTests.found(202_555))
         #expect(report.violation == nil)
     }
 
-    /// Found by a soak: a machine that stood still was replaced by a person, and was to go on later.
-    @Test func `a machine that was replaced is not woken from its former sleep`() {
+    /// Found by a soak: an operator replaced a frozen machine whose thaw was still scheduled.
+    @Test func `a replaced machine ignores the thaw scheduled for its predecessor`() {
         let report = World.run(SafetyTests.found(300_284, without: [.leave, .blackout]))
         #expect(report.violation == nil)
     }
 
-    /// Found by a soak: a newcomer was sent to the one member that it could not reach, for ever; and a copy
-    /// of a disk whose node was shut out was to start.
+    /// Found by a soak: a joiner was sent forever to the one member that it could not reach, and a
+    /// copy of an evicted node's disk was started.
     @Test(arguments: [1_001_748, 1_001_906] as [UInt64])
-    func `newcomers and copies are treated as a person would`(seed: UInt64) {
+    func `the simulator treats joiners and disk copies as an operator would`(seed: UInt64) {
         let report = World.run(SafetyTests.found(seed, without: [.leave, .blackout]))
         #expect(report.violation == nil)
     }
 
-    /// Found by a soak: a newcomer that nobody knew but its inviter, which was gone; and a copy of an
-    /// evicted node's disk, that nobody told since it was elsewhere, or by no voter that it knew.
+    /// Found by a soak: only a lost sponsor knew a joiner; and a copy of an evicted node's disk
+    /// never learned of the eviction, as it had moved or knew no current voter.
     @Test(arguments: [1_003_126, 1_002_343, 1_006_836] as [UInt64])
-    func `newcomers and copies show where they are, and hear what they need`(seed: UInt64) {
+    func `joiners and disk copies announce their address, and learn what they need`(seed: UInt64) {
         let report = World.run(SafetyTests.found(seed, without: [.leave, .blackout]))
         #expect(report.violation == nil)
     }
 
-    /// What a soak played when there were no such faults yet: another kind changes all draws.
+    /// A soak's scenario without the fault kinds added since, which would change all random draws.
     private static func found(
         _ seed: UInt64, without later: [FaultKind] = [.evict, .leave, .blackout]
     ) -> Scenario {
@@ -79,7 +79,7 @@ import Testing
         return scenario
     }
 
-    /// Nodes are shut out while links are cut and machines stand still.
+    /// Nodes are evicted during partitions and machine freezes.
     @Test func `no task runs twice when nodes are evicted under faults`() {
         var evictions = 0
         for seed in 11...60 as ClosedRange<UInt64> where seed <= 16 || evictions < 2 {
@@ -162,7 +162,7 @@ import Testing
 
     @Test(arguments: DriverMutation.allCases)
     func `a broken driver is noticed within two hundred seeds`(mutation: DriverMutation) {
-        // It takes a disk that fails at the wrong moment, and then a crash: one seed in twenty has both.
+        // The bug needs a badly timed disk failure and then a crash, which one seed in twenty has.
         // The search begins at such a seed.
         let isCaught = (31..<231 as Range<UInt64>).contains { seed in
             var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 60)

@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test(arguments: [("proportional", "proportional(dataDelay=0s)"), ("centralData", "central")])
-    func `who minds the data fetches far less on a quiet cluster`(aware: String, blind: String)
+    func `a data-aware policy fetches far less on a quiet cluster`(aware: String, blind: String)
         throws
     {
         let fetched = try [aware, blind].map { policy in

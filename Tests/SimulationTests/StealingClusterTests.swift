@@ -5,9 +5,9 @@ import Testing
 
 @testable import SimulationHarness
 
-/// Studies of which only what decides about stealing is the production core's.
+/// Studies that run only the production core's stealing logic.
 @Suite struct StealingClusterTests {
-    /// A study that is run in both ways.
+    /// A study that is run both lazily and eagerly.
     struct Setting: CustomTestStringConvertible, Sendable {
         var policy = "proportional"
         var nodes = 12
@@ -56,14 +56,14 @@ import Testing
             Setting(speeds: "1,0.5", delay: "5ms"), Setting(tasks: 1_200, bursts: true),
             Setting(nodes: 20, load: 2, users: "flood(share=6),light,urgent(priority=1)"),
         ])
-    func `who looks at candidates in turn finds what all nodes would find`(
+    func `evaluating candidates lazily gives the same result as evaluating all nodes`(
         setting: Setting
     ) throws {
         let study = try setting.study()
         let quick = try StealingClusterTests.perform(study, isEager: false)
         let eager = try StealingClusterTests.perform(study, isEager: true)
         #expect(quick.violation == nil)
-        // Said of the lists, they would all be printed.
+        // Compare outside `#expect`, which would print the whole lists.
         let hasSameSpans = quick.spans == eager.spans
         let hasSameClaims = quick.tasks.map(\.claimed) == eager.tasks.map(\.claimed)
         let hasSameLatencies = quick.claimLatencies == eager.claimLatencies
@@ -72,9 +72,8 @@ import Testing
         #expect(quick.costs.denials == eager.costs.denials)
     }
 
-    /// When more tasks wait than a node looks at, and nodes have room for some of them, those that are
-    /// told of everything look a little more often.
-    @Test(.slow) func `behind many tasks that wait both ways are close`() throws {
+    /// With free room and a backlog beyond the scan window, eager nodes scan a little more often.
+    @Test(.slow) func `with a long backlog, lazy and eager runs are close`() throws {
         let setting = Setting(nodes: 20, cpus: "0.1", bursts: true)
         let study = try setting.study()
         let quick = try StealingClusterTests.perform(study, isEager: false)
@@ -86,8 +85,8 @@ import Testing
         }
     }
 
-    /// A node that is told of everything notices a little sooner that another user's backlog has begun.
-    @Test(.slow) func `with users of unequal tasks both ways are close`() throws {
+    /// An eagerly notified node sees another user's new backlog a little sooner.
+    @Test(.slow) func `with users of unequal tasks, lazy and eager runs are close`() throws {
         let setting = Setting(load: 2, users: "large(share=4,cpus=3),light")
         let study = try setting.study()
         let quick = try StealingClusterTests.perform(study, isEager: false)
@@ -112,8 +111,8 @@ import Testing
         #expect(try eventsPerTask(1_000) < 4 * eventsPerTask(50))
     }
 
-    /// The whole core and this fidelity see the same tasks: what they say must be close.
-    @Test(.slow) func `both fidelities say the same of a small cluster`() throws {
+    /// The whole core and the stealing fidelity get the same tasks, so must measure alike.
+    @Test(.slow) func `both fidelities agree on a small cluster`() throws {
         var study = FairnessStudy(seed: 3, nodeCount: 12, taskCount: 250, load: 0.8)
         study.meanService = .seconds(2)
         let whole = World.study(study)
@@ -130,11 +129,11 @@ import Testing
         #expect(difference(.claimDelayP50) < 0.15)
         #expect(difference(.lockRequests) < 0.1)
         #expect(difference(.claimLatencyMean) < 0.1)
-        // Packets are not counted: nothing is said of them.
+        // The stealing fidelity does not count packets.
         #expect(stealing.measures[.messages] == nil && whole.measures[.messages] != nil)
     }
 
-    @Test func `what happens to machines needs the whole core`() throws {
+    @Test func `incidents need the whole core`() throws {
         var study = FairnessStudy(seed: 1, nodeCount: 4, taskCount: 20, load: 0.5)
         study.fidelity = .stealing
         try study.set("incidents", to: "loss(at=5s)")
@@ -158,7 +157,7 @@ import Testing
     }
 }
 
-/// Pushes down the production tree.
+/// Delays of pushes along the production broadcast tree.
 @Suite struct NewsDelaysTests {
     @Test(.slow) func `a share changes at its origin at once, and elsewhere when the push arrives`()
     {
@@ -182,14 +181,14 @@ import Testing
     }
 
     @Test(.slow, arguments: [1, 2, 9, 10, 300])
-    func `every node hears of everything, its origin at once`(nodes: Int) {
+    func `every push reaches every node, and its origin at once`(nodes: Int) {
         let delay = DelayRange(.microseconds(100), .microseconds(600))
         let delays = NewsDelays(nodeCount: nodes, delay: delay, seed: 1)
         for pattern in 0..<delays.patternCount {
             let all = (0..<nodes).map { delays.delay(pattern, from: nodes / 2, to: $0) }
             #expect(all[nodes / 2] == 0)
             #expect(all.count { $0 == 0 } == 1)
-            // A push reaches four times as many with each step, and there may be a part more.
+            // Each hop reaches four times as many nodes, and the tree may need one hop more.
             let steps: Int64 = nodes > 9 ? 5 : 1
             #expect((all.max() ?? 0) <= min(delays.longest, steps * 600_000))
         }

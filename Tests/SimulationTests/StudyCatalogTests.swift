@@ -22,7 +22,7 @@ enum StudyCatalog {
     func `a committed study can be run, here at small scale`(name: String) throws {
         let file = try #require(StudyCatalog.files.first { $0.lastPathComponent == name })
         var plan = try StudyFile(path: file.path).plan()
-        // Its widest tasks need that many.
+        // The widest tasks in ranks.yaml need 16 nodes.
         let nodes = name == "ranks.yaml" ? "16" : "6"
         for (parameter, value) in [("nodes", nodes), ("tasks", "30"), ("tasks_per_node", "0")] {
             try plan.replace(parameter, by: value)

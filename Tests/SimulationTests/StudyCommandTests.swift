@@ -5,7 +5,7 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// `simulate study` from outside: what it leaves behind, and how it goes on.
+/// Black-box tests of `simulate study`: its output files, and resuming.
 @Suite(.slow, .timeLimit(.minutes(60))) final class StudyCommandTests {
     private let folder: URL
 
@@ -34,7 +34,7 @@ import Testing
     private static let program = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
         .deletingLastPathComponent().appendingPathComponent("simulate").path
 
-    /// Runs the study; hands over each line of progress with the process' ID.
+    /// Runs the study, and passes each progress line to `onLine` with the process ID.
     private func study(
         _ arguments: [String], onLine: (String, pid_t) -> Void = { _, _ in }
     ) async throws -> (code: Int32, said: String) {
@@ -70,19 +70,19 @@ import Testing
         #expect(try text(out("a") + "/results.json").contains("\"baseline\" : \"none\""))
         #expect(
             try text(out("a") + "/plots/1-jain-s-index-against-load.svg").hasPrefix("<svg xmlns"))
-        // Two seeds more: what was run is not run again.
+        // Add two seeds: finished runs are not repeated.
         let second = try await study(["--out", out("a")])
         #expect(second.code == 0)
         #expect(second.said.hasPrefix("4 of 12 runs are already in \(out("a"))/runs.jsonl\n"))
         #expect(!second.said.contains("seed 1\n"))
         #expect(try text(out("a") + "/runs.jsonl").split(separator: "\n").count == 12)
-        // Other parameters are other runs.
+        // Different parameters need new runs.
         let third = try await study(["--out", out("a"), "--set", "tasks=30", "--seeds", "1"])
         #expect(third.said.hasPrefix("12 runs in"))
         #expect(try text(out("a") + "/results.csv").split(separator: "\n").count == 5)
     }
 
-    @Test func `interrupted, it says how to go on, and then comes to the same`() async throws {
+    @Test func `an interrupted study can be resumed, with the same results`() async throws {
         let whole = try await study(["--out", out("whole")])
         #expect(whole.code == 0, "\(whole.said)")
         var isInterrupted = false

@@ -4,7 +4,6 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Study files: what is taken, and what is refused with which words.
 @Suite struct StudyFileTests {
     static let example = """
         title: How steep?
@@ -46,14 +45,14 @@ import Testing
         let trials = try plan.trials()
         #expect(trials.count == 24)
         #expect(Set(trials.map(\.study.seed)) == [7, 8, 9])
-        // One of the policies does not care for the slope: its runs are the same for both.
+        // One policy ignores the slope, so its runs are shared between both values.
         #expect(Set(trials.map { $0.key(behaviour: 1) }).count == 18)
         #expect(trials.allSatisfy { $0.study.nodeCount == 5 && $0.study.sizes == [1, 2] })
         #expect(
             Set(trials.map(\.study.policy.text)) == [
                 "proportional(slope=5ms)", "proportional(slope=20ms)", "none",
             ])
-        // What is neither on an axis nor a colour makes drawings of its own.
+        // A parameter that is neither an axis nor a colour gets one plot per value.
         #expect(plan.figures.map { $0.facets(of: plan).count } == [1, 2, 2, 1])
         #expect(plan.figures[1].isLogarithmicY && !plan.figures[1].isLogarithmicX)
     }
@@ -67,7 +66,7 @@ import Testing
     }
 
     @Test(.slow)
-    func `a probe has the scheduler of its run, and more nodes than hear everything first`()
+    func `a probe uses its run's scheduler, on more than nine nodes`()
         throws
     {
         var trial = try #require(try read(StudyFileTests.example).trials().first)
@@ -77,7 +76,7 @@ import Testing
         trial.study.load = 0.3
         trial.study.seed += 1
         #expect(trial.probeName == name)
-        // Each of these decides by other code.
+        // Each of these settings runs different code, so it needs its own digest.
         var digests = [trial.probeDigest]
         for (parameter, value) in [
             ("fidelity", "stealing"), ("arrivals", "bursts(size=5)"), ("service", "uniform"),
@@ -114,10 +113,9 @@ import Testing
     }
 
     struct Refused: Sendable, CustomTestStringConvertible {
-        /// What the example is changed by.
+        /// The text in the example to replace with `into`.
         var line: String
         var into: String
-        /// What the refusal says.
         var reason: String
         var testDescription: String { into }
 
@@ -164,7 +162,7 @@ import Testing
         Refused("from: 5", "from: 5, to: 5", "'to' must be later than 'from'"),
         Refused("y-scale: log", "y-scale: root", "unknown value 'root'; use one of linear, log"),
     ])
-    func `what can't be is refused with its line and what is allowed`(row: Refused) throws {
+    func `an invalid file is refused with its line and the allowed values`(row: Refused) throws {
         let parts = StudyFileTests.example.components(separatedBy: row.line)
         try #require(parts.count == 2)
         let error = #expect(throws: StudyFileError.self) {

@@ -4,10 +4,9 @@ import Testing
 
 @testable import Scheduling
 
-/// Studies are told by name and in text what they consist of.
 @Suite struct StudyParameterTests {
     @Test(arguments: FairnessStudy.parameters.map(\.name))
-    func `what a parameter says of itself can be set again`(name: String) throws {
+    func `a parameter's default round-trips through text`(name: String) throws {
         let parameter = try #require(FairnessStudy.parameters.first { $0.name == name })
         var study = FairnessStudy()
         try study.set(name, to: parameter.usual)
@@ -20,7 +19,7 @@ import Testing
         #expect(Set(names).count == names.count)
     }
 
-    @Test func `an unknown parameter is told with those that there are`() {
+    @Test func `an unknown parameter is refused with a list of the known ones`() {
         var study = FairnessStudy()
         #expect {
             try study.set("node", to: "3")
@@ -74,7 +73,7 @@ import Testing
             name: "users", value: "anna(priority=1001)",
             reason: "parameter users: priority of anna must be between -1000 and 1000, not 1001"),
     ])
-    func `what can't be is refused, and says why`(refused: Refused) {
+    func `an invalid value is refused with a reason`(refused: Refused) {
         var study = FairnessStudy()
         #expect {
             try study.set(refused.name, to: refused.value)
@@ -89,7 +88,7 @@ import Testing
         #expect(try Contender(text: name).text == name)
     }
 
-    @Test func `a policy takes arguments, and tells those that are not the usual ones`() throws {
+    @Test func `a policy takes arguments, and prints those that are not defaults`() throws {
         let text = "capped(slope=70ms, jitter=2ms, share=0.25)"
         let contender = try Contender(text: text)
         #expect(contender.text == "capped(share=0.25,slope=70ms)")
@@ -112,12 +111,12 @@ import Testing
     }
 
     @Test(arguments: ["0s", "1ns", "1500us", "40ms", "8s", "90s", "3min", "2h"])
-    func `durations are written as they are read`(text: String) throws {
+    func `durations round-trip through text`(text: String) throws {
         #expect(try Duration(text: text).text == text)
     }
 
     @Test(arguments: ["0", "1023", "3K", "64M", "4G", "2T"])
-    func `amounts of memory are written as they are read`(text: String) throws {
+    func `amounts of memory round-trip through text`(text: String) throws {
         #expect(try ByteCount(text: text).text == text)
     }
 }

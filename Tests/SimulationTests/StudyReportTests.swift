@@ -9,7 +9,7 @@ import Testing
 
 /// Reports: numbers, page and plots of a small study from end to end.
 @Suite struct StudyReportTests {
-    /// Names that would be markup, if they were not taken for text.
+    /// A plan whose names would be markup if they were not escaped.
     static let plan: StudyPlan = {
         var plan = StudyPlan(
             title: "Bold <b> & \"quoted\"", question: "First.\nSecond.",
@@ -61,7 +61,7 @@ import Testing
         func line(to end: Int, every step: Int) -> [(time: Double, value: Double)] {
             stride(from: 0, through: end, by: step).map { (Double($0), 2 * Double($0)) }
         }
-        // The same line, looked at three times as often: the mean is the line.
+        // One line sampled at two rates: the mean must be that line.
         let mean = StudyOutcome.mean([line(to: 12, every: 1), line(to: 30, every: 3)])
         #expect(mean.count == 13)
         #expect(mean.last?.time == 12)

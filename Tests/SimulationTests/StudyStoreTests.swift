@@ -6,7 +6,7 @@ import Testing
 
 @testable import Simulate
 
-/// The results file: what is in it after whatever may happen to it.
+/// The results file after full disks, truncation and concurrent use.
 @Suite(.slow, .timeLimit(.minutes(60))) final class StudyStoreTests {
     private let path: String
     private let record: StudyRecord
@@ -29,8 +29,8 @@ import Testing
         try file.close()
     }
 
-    /// In a process of its own: no file of it may grow any more.
-    @Test func `a line that the disk takes half of leaves nothing behind`() async {
+    /// Runs in its own process, since it lowers the file size limit.
+    @Test func `a partly written line is removed`() async {
         await #expect(processExitsWith: .success) {
             let path = FileManager.default.temporaryDirectory
                 .appendingPathComponent("magpie-\(UUID().uuidString).jsonl").path
@@ -84,7 +84,7 @@ import Testing
         #expect(try String(contentsOfFile: path, encoding: .utf8).hasPrefix(whole))
     }
 
-    @Test func `a line that is none of ours is refused, and left alone`() throws {
+    @Test func `a foreign line is refused, and left alone`() throws {
         try StudyStore(path: path).append(record)
         try append("{\"key\": 1}\n")
         let before = try String(contentsOfFile: path, encoding: .utf8)
@@ -93,7 +93,7 @@ import Testing
         #expect(try String(contentsOfFile: path, encoding: .utf8) == before)
     }
 
-    @Test func `two can't have it at a time`() throws {
+    @Test func `the file cannot be opened twice at once`() throws {
         let store = try StudyStore(path: path)
         let error = #expect(throws: StudyFileError.self) { _ = try StudyStore(path: path) }
         #expect(error?.description.contains("is in use by another") == true)

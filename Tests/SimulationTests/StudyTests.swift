@@ -37,7 +37,7 @@ import Testing
         #expect(abs(mean - 0.6) < 0.1, "busy to \(mean)")
     }
 
-    /// Every policy that a command line knows, with its usual numbers, through the whole core.
+    /// Runs every named policy, with its defaults, through the whole core.
     @Test(arguments: StealPolicy.all.map(\.name))
     func `no policy loses a task or leaves one waiting`(name: String) throws {
         let policy = try #require(StealPolicy.named(name))
@@ -56,7 +56,7 @@ import Testing
         #expect(spread[.jain] > 0.95, "\(spread.busyShares)")
     }
 
-    @Test func `a crowd asks the lock little more than once for a task`() {
+    @Test func `many nodes together send little more than one lock request per task`() {
         let study = FairnessStudy(seed: 3, nodeCount: 24, taskCount: 200, load: 0.8)
         let result = World.study(study, by: .proportional())
         #expect((1...1.35).contains(result[.lockRequests]))
@@ -78,7 +78,7 @@ import Testing
     @Test func `in an idle cluster a claim takes as long as the lock needs`() {
         let study = FairnessStudy(seed: 2, nodeCount: 12, taskCount: 40, load: 0.02)
         let result = World.study(study, by: .proportional())
-        // Of packets that take 0.35 ms, six: to the node, the lock, a voter and back.
+        // Six packets of 0.35 ms each: to the node, the lock, a voter, and back.
         #expect(result[.claimDelayP50] < 0.003)
         #expect(result[.lockRequests] < 1.2)
     }

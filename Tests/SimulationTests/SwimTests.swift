@@ -2,7 +2,6 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// The study of membership, as far as it takes a moment.
 @Suite struct SwimTests {
     /// Few nodes, for a debug build; `Scripts/test --all` compares more of them with theory.
     private static let study = {
@@ -11,21 +10,21 @@ import Testing
         return study
     }()
 
-    @Test func `one seed, one table`() {
+    @Test func `the same seed gives the same table`() {
         func table() -> String {
             SwimReport(nodeCount: 24, seed: 3, rows: SwimTests.study.rows(of: .leaves)).json
         }
         #expect(table() == table())
     }
 
-    @Test(.slow) func `who can tell everybody in person that it leaves spreads nothing`() throws {
+    @Test(.slow) func `a leave that reaches every member directly needs no gossip`() throws {
         let few = try #require(SwimTests.study.rows(of: .leaves).first)
         #expect(few.theory == nil)
         #expect(few.verdict == .none)
         var study = SwimStudy(nodeCount: 80, seed: 3)
         study.eventCount = 20
         let more = try #require(study.rows(of: .leaves).first)
-        // The first time fifteen hear it from others, the last time none.
+        // Fifteen nodes learn of the first leave by gossip, and none of the last.
         #expect(more.theory.map { (0.04...0.05).contains($0) } == true)
         #expect(more.verdict != .missed)
     }

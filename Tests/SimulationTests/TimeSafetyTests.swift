@@ -4,9 +4,9 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs with schedules, start times and wrong clocks: the checks see every path and every broken rule.
+/// Simulations with schedules, start times and wrong clocks must cover every path and mutation.
 @Suite(.slow) struct TimeSafetyTests {
-    /// Small runs from a seed that does what a test looks for; later ones serve when traces have changed.
+    /// Small scenarios from `seed` on; the later ones serve if traces have changed.
     private static func scenarios(from seed: UInt64, faults: [FaultKind]) -> [Scenario] {
         (seed..<seed + 60).map { seed in
             var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 12)

@@ -6,7 +6,7 @@ import Testing
 ///
 /// Seeds are fixed, so these either always pass or never.
 @Suite struct ValidationTests {
-    /// A case, and what is wrong with its model on purpose.
+    /// A validation case with a deliberately wrong model.
     struct Wrong: Sendable, CustomTestStringConvertible {
         var name: String
         var mutation: ModelMutation
@@ -78,7 +78,7 @@ import Testing
         Judged(published: 10, width: .infinity, verdict: .vague),
         Judged(published: 10, width: .nan, verdict: .vague),
     ])
-    func `a figure is met, missed, or the interval says nothing`(judged: Judged) {
+    func `a figure is met, missed, or inconclusive`(judged: Judged) {
         let row = ValidationRow(
             "", published: judged.published, tolerance: 0.025,
             ours: Estimate(mean: 10, halfWidth: judged.width, count: 9))

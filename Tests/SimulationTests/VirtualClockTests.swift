@@ -15,7 +15,7 @@ import Testing
     ]
 
     @Test(arguments: rows)
-    func `the virtual time of an instant is the first that shows it`(row: Row) {
+    func `a clock reading maps to the first virtual time that shows it`(row: Row) {
         let clock = VirtualClock(offset: row.offset, driftPartsPerBillion: row.drift)
         var random = SeededGenerator(seed: 4)
         for _ in 0..<500 {

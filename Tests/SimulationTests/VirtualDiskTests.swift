@@ -7,7 +7,7 @@ import Testing
         [.put(.task, key: [key], value: [value])]
     }
 
-    /// Takes a write in; whether a sync begins with it.
+    /// Submits a write, and returns whether it starts a sync.
     private func submit(
         _ writes: [DurableWrite], _ ticket: PersistTicket, to disk: inout VirtualDisk
     ) -> Bool {
@@ -52,7 +52,7 @@ import Testing
         #expect(disk.unsyncedCount == 0)
     }
 
-    @Test func `a failure takes all later writes with it, until the core has been told`() throws {
+    @Test func `a failure fails all later writes until it is reported to the core`() throws {
         var disk = VirtualDisk()
         disk.isFull = true
         _ = submit(put(1, 1), ticket(1), to: &disk)
@@ -67,7 +67,7 @@ import Testing
         }
         let last = try #require(later.failure)
         #expect(later.tickets == [ticket(2)] && last != failure)
-        // Of the second write nobody has been told yet.
+        // The second write's failure has not been reported yet.
         disk.resume(after: failure)
         #expect(disk.next() == nil)
         disk.resume(after: last)
@@ -77,7 +77,7 @@ import Testing
         #expect(disk[.task, [3]] == [3] && disk[.task, [2]] == nil)
     }
 
-    @Test func `a copy has what was synced, and nobody is told of what was not`() {
+    @Test func `a copy has only synced writes, and none pending`() {
         var disk = VirtualDisk()
         _ = submit(put(1, 1), ticket(1), to: &disk)
         _ = disk.finishSync()

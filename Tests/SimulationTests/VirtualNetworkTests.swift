@@ -7,7 +7,7 @@ import Testing
         Packet(bytes: [number], sender: 0, senderInstance: 1, receiverInstance: 1)
     }
 
-    /// Looks at a stream until nothing is under way, and tells what arrived when.
+    /// Polls a stream until nothing is in flight, and returns the frames with their arrival times.
     private func arrivals(
         _ network: inout VirtualNetwork, _ link: Int, from start: Int64
     ) -> [(number: UInt8, time: Int64)] {
@@ -37,7 +37,7 @@ import Testing
         #expect(abs(doubled - share * (1 - share)) < 0.01)
     }
 
-    @Test func `a datagram takes between the shortest and the longest way`() {
+    @Test func `a datagram's delay is between the minimum and the maximum`() {
         var network = VirtualNetwork(count: 2, seed: 3)
         let least = network.conditions.delayMin.nanoseconds
         let most = network.conditions.delayMax.nanoseconds
@@ -84,7 +84,7 @@ import Testing
         #expect(arrived.isEmpty)
         network.mendAll()
         let again = network.send(packet(9), on: 1, at: 60_000_000_000)
-        // Whoever looks after the loss finds the new frame alone.
+        // After the connection is lost, only the new frame arrives.
         arrived = arrivals(&network, 1, from: again ?? 61_000_000_000)
         #expect(arrived.map(\.number) == [9])
     }

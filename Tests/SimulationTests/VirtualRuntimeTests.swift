@@ -91,7 +91,7 @@ import Testing
         #expect(runtime.misuse == nil)
     }
 
-    @Test func `killing what never was is answered all the same`() {
+    @Test func `killing an unknown container still gets a reply`() {
         var runtime = VirtualRuntime(seed: 1)
         let events = events(&runtime, [.kill])
         guard case .failed? = events.first else {
@@ -142,13 +142,13 @@ import Testing
             let running = runtime.machineCrashed()
             #expect(running == [id])
             #expect(runtime[id]?.phase != .running)
-            // What was to happen to it before the crash happens no more.
+            // Steps scheduled before the crash have no effect.
             let event = runtime.advance(ending[0]).event
             #expect(event == nil)
         }
     }
 
-    @Test func `of what was being made when the daemon died, some is found`() {
+    @Test func `a container being created when the daemon died is sometimes recovered`() {
         let found = (0..<50 as Range<UInt64>).count { seed in
             var runtime = VirtualRuntime(seed: seed)
             _ = runtime.perform(.create(spec("sleep", "5")), on: id)

@@ -3,7 +3,6 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Workloads are what they say that they are.
 @Suite struct WorkloadTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var arrivals: Arrivals
@@ -12,7 +11,7 @@ import Testing
         var testDescription: String { arrivals.text }
     }
 
-    // Published: 2 without memory; with bursts of geometric size s, 2s; for the interrupted Poisson
+    // Published: 2 for Poisson; 2s for bursts of geometric size s; for the interrupted Poisson
     // process 2 + 2λω₁/(ω₁+ω₂)² (Kuczura 1973), here λ = 4, ω₁ = 1/5, ω₂ = 1/15.
     @Test(
         .slow,
@@ -66,7 +65,7 @@ import Testing
         #expect(abs(busy - 0.7) < 0.04, "\(busy)")
     }
 
-    @Test func `the scarcer resource says how much comes`() throws {
+    @Test func `the scarcer resource determines the arrival rate`() throws {
         var study = FairnessStudy(seed: 5, nodeCount: 10, taskCount: 10_000, load: 0.5)
         try study.set("node_memory", to: "16G")
         try study.set("memory", to: "8G")
@@ -76,7 +75,7 @@ import Testing
         #expect(abs(held / (10 * Double(workload.lastSubmission)) - 0.5) < 0.03)
     }
 
-    @Test func `users submit as often as their shares say, and what they say`() throws {
+    @Test func `users submit at their shares' rates, with their own demands`() throws {
         var study = FairnessStudy(seed: 6, nodeCount: 10, taskCount: 20_000, load: 0.5)
         try study.set("users", to: "anna(share=3,cpus=2), ben(weight=2,memory=1G)")
         let workload = Workload(study)
@@ -115,7 +114,7 @@ import Testing
         #expect(Workload(other).tasks.map(\.submitted) != usual.map(\.submitted))
     }
 
-    @Test func `what fits no machine is told before the run`() throws {
+    @Test func `a task that fits no machine is reported before the run`() throws {
         var study = FairnessStudy(seed: 8, nodeCount: 4, taskCount: 20, load: 0.5)
         try study.set("cpus", to: "1,9")
         let problem = try #require(study.problem)

@@ -6,7 +6,6 @@ import Testing
 
 @testable import Reports
 
-/// The harness as a whole: what it does to nodes, and what it makes of what they do.
 @Suite struct WorldTests {
     private func scenario(
         seed: UInt64 = 11, nodes: Int = 3, tasks: Int = 30, faults: [FaultKind]
@@ -47,8 +46,8 @@ import Testing
         #expect(World.run(scenario).violation?.message.contains("answered request") == true)
     }
 
-    /// Found with `simulate run --nodes 1`: nobody looked again at a task whose end was reported
-    /// but not closed when its holder, the only node, let go of it.
+    /// Found with `simulate run --nodes 1`: the only node released a task whose end was reported
+    /// but not closed, and never revisited it.
     @Test(
         .slow,
         arguments: [
@@ -135,7 +134,7 @@ import Testing
         #expect(seen.count > 10)
     }
 
-    @Test(.slow) func `unless it storms, a majority of machines is there at any time`() {
+    @Test(.slow) func `outside a fault storm, a majority of machines is always up`() {
         for seed in 1...12 as ClosedRange<UInt64> {
             let scenario = scenario(seed: seed, nodes: 5, faults: [.crash, .reboot, .freeze])
             var absent: Set<String> = []
@@ -166,7 +165,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [2, 82, 98, 247] as [UInt64])
-    func `a copy of a disk comes up elsewhere: the younger stops, and nothing runs twice`(
+    func `a disk copy starts elsewhere: the duplicate stops, and nothing runs twice`(
         seed: UInt64
     ) {
         // Each of these seeds has found a bug.
@@ -197,7 +196,7 @@ import Testing
             copies += report.counts.incidents[.clone] ?? 0
             checked += report.counts.acknowledgements
         }
-        // With the second copy of a run the first one's disk is gone.
+        // A run's second duplicate destroys the disk of its first.
         #expect(copies > 4)
         #expect(checked > 200)
     }
@@ -218,7 +217,7 @@ import Testing
         Left(state: .complete, node: 1, mayHold: false),
         Left(state: .complete, isUnconfirmed: true, node: 2, mayHold: true),
     ])
-    func `a copy that is gone may hold what looked free to it, and what it ran`(row: Left) {
+    func `a lost duplicate may hold tasks that it ran or saw as free`(row: Left) {
         func id(_ number: UInt64) -> NodeID { NodeID(Wide128(high: 0, low: number)) }
         let status = TaskStatus(
             id: TaskID(Wide128(high: 0, low: 1)), state: row.state, spec: TaskSpec(command: ["x"]),

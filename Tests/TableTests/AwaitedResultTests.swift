@@ -32,7 +32,7 @@ import Testing
         for number in 1...3 as ClosedRange<UInt64> { bench.end(number, leaving: tree) }
         bench.end(4, leaving: nil)
         fetch(tree, of: 3, in: &bench)
-        // Another tree is no result of this task.
+        // Fetching a different tree does not count as fetching this task's result.
         fetch(FileCluster.tree(2), of: 1, in: &bench)
         #expect(kept(afterDays: 8, in: &bench) == [1, 2])
         #expect(kept(afterDays: 22, in: &bench) == [1, 2])

@@ -14,11 +14,11 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Contexts and sets of births of more intervals than a page, or the room for them, allows.
+/// Causal contexts and sets of birth dots that exceed the page size or the interval limit.
 @Suite struct ContextBoundTests {
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
-    /// Tells a replica that dots of so many origins stand for nothing any more.
+    /// Sends a replica one void dot (a dot with no record) for each origin.
     private func addVoids(_ origins: Range<UInt64>, to index: Int, of bench: inout TableBench) {
         for first in stride(from: origins.lowerBound, to: origins.upperBound, by: 1_000) {
             let part = first..<min(first + 1_000, origins.upperBound)
@@ -29,15 +29,14 @@ import Testing
         bench.persistAll(index)
     }
 
-    /// Lets a second pass in which both replicas take in a task, so that their contexts never agree
-    /// when one asks.
+    /// Runs a second in which each replica accepts a task, so that their contexts differ.
     private func busySecond(_ second: UInt64, of bench: inout TableBench) {
         bench.now = bench.now + .seconds(1)
         for index in 0...1 {
             bench.submit(1_000 + 2 * second + UInt64(index), at: index, copies: 1)
             bench.persistAll(index)
         }
-        // The changes of this second are pushed after the questions, as under constant load.
+        // Hold the pushes back until after anti-entropy, as under constant load.
         let pushes = bench.takePackets { if case .push = $0 { true } else { false } }
         for index in 0...1 { bench.step(index, .deadlineReached) }
         while !bench.packets.isEmpty { bench.deliver(0) }
@@ -71,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `made up voids take half of the room, in memory and on disk`() {
+    @Test func `forged voids fill at most half of the interval limit, in memory and on disk`() {
         var bench = TableBench(seed: 3, count: 2)
         bench.configuration.intervalsMax = 100
         for index in 0...1 { bench.restart(index) }
@@ -79,7 +78,7 @@ import Testing
         #expect(bench.replicas[0].table.writes.context.intervalCount == 50)
         addVoids(50..<51, to: 0, of: &bench)
         #expect(bench.replicas[0].table.writes.context.intervalCount == 50)
-        // What touches an interval takes no room.
+        // Dots adjacent to an existing interval merge into it.
         let origin = Fingerprint.mix(7)
         let more = TableMessage.records(
             TableDeltas([]), voids: [(origin, 6...9)], isMore: false)
@@ -95,7 +94,7 @@ import Testing
         #expect(bench.replicas[0].table.writes.context == known)
     }
 
-    @Test func `dots without room are not claimed, and their records come all the same`() {
+    @Test func `dots over the interval limit are not claimed, but their records arrive`() {
         var bench = TableBench(seed: 4, count: 2)
         bench.configuration.intervalsMax = 20
         bench.restart(0)
@@ -133,7 +132,7 @@ import Testing
         bench.submit(1, at: 0)
         bench.close(1, at: 0)
         bench.settle(rounds: 40)
-        // Its origin has no interval yet, and there is no room for one.
+        // The task stays: its origin has no interval yet, and the limit is reached.
         #expect(bench.replicas[0].table.record(task(1))?.outcome != nil)
         let next = BirthDot(origin: BootID(4), sequence: 2)
         var delta = TaskDelta(id: task(2), dots: [Dot(origin: 4, sequence: 9)])

@@ -13,16 +13,15 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Who tells whom of a change, when there are many.
 @Suite struct PushSpanTests {
-    /// So many nodes, at random places of the ring.
+    /// `count` nodes at random positions on the ring.
     private func nodes(_ count: Int, seed: UInt64) -> [NodeID] {
         var random = SeededGenerator(seed: seed)
         return (0..<count).map { _ in NodeID(Wide128(high: random.next(), low: random.next())) }
             .sorted()
     }
 
-    /// Follows a push from `origin` down to the last leaf; each node knows `view(node)`.
+    /// Follows a push from `origin` to all leaves; `view` gives each node's member list.
     private func tell(
         from origin: NodeID, _ view: (NodeID) -> [NodeID], fanout: Int = 4, seed: UInt64
     ) -> (told: [NodeID: Int], depth: Int) {
@@ -49,7 +48,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 3, 4, 5, 8, 9, 10, 21, 100, 1_000])
-    func `every node is told once, and the origin never`(count: Int) {
+    func `every node gets a push once, and the origin never`(count: Int) {
         for seed in 1...UInt64(5) {
             let nodes = nodes(count, seed: seed)
             let origin = nodes[Int(seed) * 7 % count]
@@ -58,13 +57,13 @@ import Testing
             #expect(told.count == count - 1)
             #expect(told[origin] == nil)
             #expect(told.values.allSatisfy { $0 == 1 })
-            // Each step leaves a head about a quarter of what it got.
+            // Each hop passes on about a quarter of its span.
             #expect(depth <= (count <= 5 ? 1 : count <= 21 ? 3 : count <= 100 ? 4 : 6))
         }
     }
 
     @Test(.slow, arguments: [10, 21, 1_000])
-    func `who may have a new task first is told by its origin`(count: Int) {
+    func `a new task's first candidate gets the push directly from the origin`(count: Int) {
         let nodes = nodes(count, seed: 3)
         var random = SeededGenerator(seed: 4)
         for number in 0..<50 {
@@ -82,7 +81,7 @@ import Testing
         }
     }
 
-    @Test func `who is known to some only is told by those, and nobody for ever`() {
+    @Test func `with incomplete member lists, a push reaches most nodes and terminates`() {
         let nodes = nodes(200, seed: 9)
         for seed in 1...UInt64(20) {
             var random = SeededGenerator(seed: seed)
@@ -97,7 +96,7 @@ import Testing
         }
     }
 
-    @Test func `a span that somebody made up ends too`() {
+    @Test func `a push with a forged span terminates`() {
         let nodes = nodes(50, seed: 2)
         var random = SeededGenerator(seed: 1)
         let spans = [
@@ -124,9 +123,9 @@ import Testing
 
     // MARK: Tables
 
-    /// Delivers pushes, and nothing of what would repair them, on disks that answer at once.
+    /// Delivers pushes but no repair messages, with disks that complete writes at once.
     ///
-    /// - Returns: How many questions there were for what a push builds upon.
+    /// - Returns: The number of requests for missing earlier changes.
     private func settle(_ bench: inout TableBench) -> Int {
         var questions = 0
         for _ in 0..<20 {
@@ -156,7 +155,7 @@ import Testing
     }
 
     @Test(arguments: [10, 30, 101])
-    func `by pushes alone all tables hear of a claim, its holder and its end`(count: Int) {
+    func `pushes alone bring a claim, its holder and its end to all tables`(count: Int) {
         var bench = TableBench(seed: 5, count: count)
         let task = TableBench.task(1)
         bench.step(

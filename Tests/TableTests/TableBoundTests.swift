@@ -18,7 +18,7 @@ import Testing
 @Suite struct TableBoundTests {
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
-    @Test func `many changes of one task at once reach the peers in a form they can read`() {
+    @Test func `a burst of changes to one task reaches the peers in readable form`() {
         var bench = TableBench(seed: 1, count: 2)
         bench.submit(1, at: 0)
         bench.settle(rounds: 2)
@@ -32,7 +32,7 @@ import Testing
         #expect(bench.replicas[1].table.record(task(1))?.latestAttempt?.token.index == 400)
     }
 
-    @Test(.slow) func `answers that never come take a bounded room`() {
+    @Test(.slow) func `pending acknowledgements are bounded`() {
         var bench = TableBench(seed: 2, count: 2)
         bench.submit(0, at: 0, copies: 9)
         for number in 1...UInt64(TableConfiguration.acksMax + 100) {
@@ -45,7 +45,7 @@ import Testing
         #expect(bench.replicas[0].push.submissions.count == 1)
     }
 
-    @Test func `copies are sought within a bound of bytes, and none is left out for long`() throws {
+    @Test func `resent copies are bounded in bytes, and no task is left out for long`() throws {
         var bench = TableBench(seed: 4, count: 60)
         let ids = (1...6 as ClosedRange<UInt64>).map(task)
         for id in ids {
@@ -150,7 +150,7 @@ import Testing
         #expect(bench.replicas[0].table.record(task(1)) != nil)
     }
 
-    @Test(.slow) func `a disk that refuses is asked for a part, and gets all in the end`() {
+    @Test(.slow) func `a failing disk is retried in small batches, and loses nothing`() {
         var bench = TableBench(seed: 7, count: 2)
         for number in 1...2_000 as ClosedRange<UInt64> { bench.submit(number, at: 0, copies: 1) }
         while !bench.pending[0].isEmpty { bench.refuseOne(0) }
@@ -166,7 +166,7 @@ import Testing
         #expect(bench.replicas[0].table.writes.durableRevision == 0)
         #expect(bench.replicas[0].table.writes.context.isEmpty)
 
-        // Tasks that end and go meanwhile are gone from the disk, too.
+        // A task that is collected meanwhile must be removed from the disk too.
         bench.step(0, .collectedElsewhere(task(7)))
         bench.now = bench.now + .seconds(2)
         bench.step(0, .deadlineReached)
@@ -178,7 +178,7 @@ import Testing
         #expect(bench.replicas[0].table.canonicalBytes() == known)
     }
 
-    @Test func `a peer's tasks find no more room than a quarter above the bound`() {
+    @Test func `peers' tasks may exceed the task limit by a quarter at most`() {
         var bench = TableBench(seed: 6, count: 2)
         bench.configuration.tasksMax = 8
         bench.restart(0)
@@ -230,7 +230,7 @@ import Testing
         #expect(bench.replicas[0].table.birthIndex.count == TaskRecord.birthsMax)
     }
 
-    @Test func `a spec that nobody could read again is told from one that can be`() {
+    @Test func `a spec that could not be decoded again is detected`() {
         var spec = TaskSpec(command: [String](repeating: "a", count: TaskSpec.listCountMax))
         #expect(spec.isReadable)
         spec.command.append("a")

@@ -86,7 +86,7 @@ import Testing
             bench.persistAll(0)
             bench.now = bench.now + .milliseconds(200)
             for index in 0...1 { bench.step(index, .deadlineReached) }
-            // The two compare what they have, but no record gets through.
+            // Deliver the replicas' comparison messages, but no records.
             while !bench.packets.isEmpty {
                 switch try? TableMessage(decoding: bench.packets[0].bytes) {
                 case .push, .records: bench.packets.removeFirst()

@@ -14,7 +14,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What the table writes is read back as it was; what others write may be anything.
+/// Table encodings round-trip, and arbitrary input is handled safely.
 @Suite struct TableCodecTests {
     private func dots(_ count: Int, _ generator: inout Splitmix) -> DotSet {
         var set = DotSet()
@@ -98,7 +98,7 @@ import Testing
         }
         let origin = [UInt8](repeating: 0, count: 7) + [1]
         #expect(throws: Never.self) { try read([1] + origin + [2, 5, 0, 2, 0]) }
-        // Neighbours that touch, an origin without intervals, one twice, too many, too far.
+        // Invalid: adjacent intervals, an empty or repeated origin, numbers out of bounds.
         #expect(throws: CodecError.notCanonical) { try read([1] + origin + [2, 5, 0, 1, 0]) }
         #expect(throws: CodecError.notCanonical) { try read([1] + origin + [0]) }
         #expect(throws: CodecError.notCanonical) {
@@ -149,7 +149,7 @@ import Testing
 
     // MARK: Newer versions
 
-    /// A delta as a newer version may write it: unknown fields, and unknown ends of known ones.
+    /// A delta from a newer version: unknown fields, and trailing bytes in known ones.
     private func newer(tailSizeBytes: Int, fieldSizeBytes: Int, fieldCount: Int) -> [UInt8] {
         let tail = [UInt8](repeating: 7, count: tailSizeBytes)
         var generator = Splitmix(state: 1)
@@ -200,7 +200,7 @@ import Testing
         }
     }
 
-    @Test func `what a newer node alone wrote of a task reaches those who took it in, too`()
+    @Test func `a newer node's extra fields reach older nodes that accepted the same task`()
         throws
     {
         var bench = TableBench(seed: 1, count: 3)
@@ -208,7 +208,7 @@ import Testing
         bench.restart(0)
         bench.submit(1, at: 0)
         bench.persistAll(0)
-        // Nobody hears of it: the client asks another node, which is older.
+        // The push is lost, and the client retries at an older node.
         bench.packets = []
         bench.configuration.newerFields = []
         bench.submit(1, at: 1)
@@ -220,7 +220,7 @@ import Testing
         bench.packets = []
         bench.persistAll(2)
         #expect(bench.replicas[2].table.record(TableBench.task(1))?.unknown.isEmpty == true)
-        // The newer one comes back, as an older version.
+        // The newer node restarts, downgraded.
         bench.restart(0)
         bench.settle(rounds: 4)
         for index in bench.replicas.indices { bench.restart(index) }
@@ -228,7 +228,7 @@ import Testing
         #expect(bench.isConverged && !first.unknown.isEmpty && first.births.count == 2)
     }
 
-    /// Found by fuzzing: it was written again behind the known ones, and nobody could read the record.
+    /// Found by fuzzing: re-encoding moved the field last, which made the record unreadable.
     @Test func `a field of a newer version before all known ones keeps its place`() throws {
         var frames = ByteWriter()
         frames.field(0) { $0.byte(9) }

@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A collected task never returns, whoever brings it back.
+/// A collected task never returns, whichever replica or packet still has it.
 @Suite struct TableCollectionTests {
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
@@ -58,7 +58,7 @@ import Testing
     @Test func `a task that a member in reach may lack is kept`() {
         var bench = bench(seed: 3)
         bench.close(1, at: 0)
-        // Nothing reaches replica 2, which is not dead for the others.
+        // Replica 2 receives nothing, but is not considered dead.
         for _ in 0..<200 {
             bench.now = bench.now + .seconds(1)
             for index in 0...1 { bench.step(index, .deadlineReached) }
@@ -132,9 +132,9 @@ import Testing
         #expect(gone(1, in: bench) && bench.isConverged)
     }
 
-    @Test func `a task taken in twice is collected under both births`() {
+    @Test func `a task accepted twice is collected under both births`() {
         var bench = TableBench(seed: 7, count: 3, retention: .seconds(10))
-        // The client repeats itself at replica 1, which has not heard of the first submission.
+        // The client retries at replica 1, which has not seen the first submission.
         bench.submit(1, at: 0)
         bench.submit(1, at: 1)
         bench.persistAll(1)
@@ -153,7 +153,7 @@ import Testing
     @Test func `a task that comes back under a birth that nobody knew is collected, too`() {
         var bench = TableBench(seed: 7, count: 3, retention: .seconds(10))
         let before = bench.replicas[1]
-        // The client repeats itself at replica 1, which is cut off from then on.
+        // The client retries at replica 1, which is cut off from then on.
         bench.submit(1, at: 1)
         bench.persistAll(1)
         let away = bench.replicas[1]
@@ -207,7 +207,7 @@ import Testing
         #expect(bench.replicas[1].table.record(task(1)) == nil)
     }
 
-    /// Lets so much time pass, half a minute at a time; the last replica's disk may refuse all.
+    /// Advances time in half-minute steps; with `lastRefuses`, the last replica's writes fail.
     private func pass(_ span: Duration, in bench: inout TableBench, lastRefuses: Bool) {
         let end = bench.now + span
         while bench.now < end {
@@ -225,7 +225,7 @@ import Testing
 
     @Test func `a member whose disk refuses writes holds up the collection for a while only`() {
         var bench = bench(seed: 10)
-        // That there was nothing to write for hours is not held against anybody.
+        // Hours with nothing to write must not count as a stall.
         pass(TableConfiguration.stallWait * 2, in: &bench, lastRefuses: false)
         bench.close(1, at: 0)
         pass(TableConfiguration.stallWait * 0.9, in: &bench, lastRefuses: true)
@@ -241,7 +241,7 @@ import Testing
         #expect(!bench.stalls.isEmpty)
         #expect(bench.stalls.values.allSatisfy { $0 == [TableBench.id(2)] })
 
-        // The disk is mended, and the node counts again.
+        // The disk recovers, so collection waits for that node again.
         bench.submit(3, at: 0)
         pass(.seconds(600), in: &bench, lastRefuses: false)
         #expect(bench.isConverged)
@@ -265,14 +265,14 @@ import Testing
         return bench
     }
 
-    /// All nodes run for so long, and are off for a day.
+    /// Runs all nodes for `span`, then restarts them after a day off.
     private func live(_ span: Duration, in bench: inout TableBench) {
         pass(span, in: &bench, lastRefuses: false)
         bench.now = bench.now + .seconds(86_400)
         for index in bench.replicas.indices { bench.restart(index) }
     }
 
-    @Test func `a retention that no node lives to see ends all the same, and not before`() {
+    @Test func `a retention longer than any one uptime still ends, and not early`() {
         var bench = benchWithEnded(seed: 13)
         for _ in 0..<2 { live(.seconds(1_300), in: &bench) }
         pass(.seconds(900), in: &bench, lastRefuses: false)
@@ -291,7 +291,7 @@ import Testing
         #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) != nil })
     }
 
-    @Test func `tasks that ended before nodes counted their time go in time, too`() throws {
+    @Test func `tasks that ended before nodes tracked uptime are collected on time too`() throws {
         var bench = benchWithEnded(seed: 15)
         let record = try #require(bench.replicas[0].table.record(task(1)))
         for index in bench.replicas.indices {
@@ -306,7 +306,7 @@ import Testing
     }
 
     @Test
-    func `the time for which a node runs costs an idle disk few writes, and none for nothing`() {
+    func `tracking uptime costs few writes, and none without an ended task`() {
         for hasEnded in [false, true] {
             var bench = TableBench(seed: 16, count: 1, retention: .seconds(30 * 86_400))
             bench.submit(1, at: 0)

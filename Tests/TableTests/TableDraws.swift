@@ -12,7 +12,7 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// Random parts of records, drawn from few values so that they meet.
+/// Random parts of records, drawn from few values so that they collide.
 enum TableDraws {
     static let tasks = (1...4 as ClosedRange<UInt64>).map { TaskID(Wide128(high: 5, low: $0)) }
 
@@ -91,7 +91,7 @@ enum TableDraws {
     }
 }
 
-/// A record as a lattice, without the dots: those are names for what was joined, no content.
+/// A record as a lattice, ignoring its dots, which only name changes and are not content.
 struct RecordLattice: Lattice, Equatable {
     var record: TaskRecord
 

@@ -14,7 +14,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Schedules that lose data in tables which trust their contexts, and bounds that must hold.
+/// Schedules that lose data if a table trusts its causal context, and bounds that must hold.
 @Suite struct TableFaultTests {
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
@@ -24,8 +24,8 @@ import Testing
         var bench = TableBench(seed: 1, count: 3)
         bench.submit(1, at: 0)
         bench.settle(rounds: 4)
-        // Replica 0 changes the task so often that the first changes have no name any more; replica
-        // 2 hears of the first of them only, replica 1 of none.
+        // Replica 0 changes the task so often that the record drops its oldest dots. Replica 2 gets
+        // only the first changes, and replica 1 none.
         for token in 1...8 as ClosedRange<UInt64> { bench.attempt(1, token: token, at: 0) }
         bench.now = bench.now + .milliseconds(5)
         bench.step(0, .deadlineReached)
@@ -38,7 +38,7 @@ import Testing
         for token in 9...100 as ClosedRange<UInt64> { bench.attempt(1, token: token, at: 0) }
         bench.persistAll(0)
         bench.packets = []
-        // Replica 1 asks for what it lacks, and gets the voids alone before replica 0 is lost.
+        // Replica 1 requests its missing changes, but gets only void dots before replica 0 is lost.
         let page = DotPage(set: bench.replicas[1].table.writes.context)
         bench.step(
             0,
@@ -64,7 +64,7 @@ import Testing
         var bench = TableBench(seed: 2, count: 2)
         bench.submit(1, at: 0)
         bench.settle(rounds: 2)
-        // Replica 1 is told that all changes which replica 0 will ever make are known.
+        // A forged message tells replica 1 that it has all of replica 0's future changes.
         let lie = TableMessage.records(
             TableDeltas([]), voids: [(bench.replicas[0].table.issuer.origin, 1...UInt64.max)],
             isMore: false)
@@ -114,7 +114,7 @@ import Testing
         #expect([1, 2, 3].allSatisfy { bench.replicas[0].table.record(task($0)) != nil })
     }
 
-    @Test func `a record that forgets its oldest changes leaves no questions open`() {
+    @Test func `replicas converge although a record drops its oldest dots`() {
         var bench = TableBench(seed: 5, count: 2)
         bench.submit(1, at: 0)
         bench.settle(rounds: 3)
@@ -155,14 +155,14 @@ import Testing
         bench.persistAll(0)
         while !bench.packets.isEmpty { bench.deliver(0) }
         #expect(bench.replicas[1].table.record(task(1))?.latestAttempt == row)
-        // And a repetition is not: it says nothing new.
+        // A repeated push triggers no request, since it has nothing new.
         let push = TableMessage.push(
             ack: 0, reach: .none, TableDeltas(bench.replicas[0].table.records.map(TaskDelta.init)))
         bench.step(1, .received(push.encoded, from: TableBench.id(0)))
         #expect(bench.packets.isEmpty)
     }
 
-    @Test func `two that ask each other at once send what is lacking once`() {
+    @Test func `two replicas that sync with each other at once send each record once`() {
         var bench = TableBench(seed: 13, count: 2)
         for number in 1...20 as ClosedRange<UInt64> { bench.submit(number, at: 0) }
         bench.persistAll(0)

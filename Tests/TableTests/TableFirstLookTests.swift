@@ -15,7 +15,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The deltas of a message are looked at together before the first of them is joined.
+/// A message's deltas are inspected together before any is joined.
 @Suite struct TableFirstLookTests {
     private static let sender = NodeID(Wide128(high: 0, low: 99))
 
@@ -26,7 +26,7 @@ import Testing
             restored: DurableImage(), configuration: configuration, seed: 1, at: .zero)
     }
 
-    /// Each task is submitted and goes through some phases, told as patches of each other.
+    /// Deltas in which each task is submitted and then moves through phases, as chained patches.
     private static func history(_ generator: inout Splitmix) -> [TaskDelta] {
         var deltas: [TaskDelta] = []
         var sequence: UInt64 = 0
@@ -58,7 +58,7 @@ import Testing
         return deltas
     }
 
-    /// The replica takes in one message; returns the tasks that it asks for.
+    /// Delivers one message, and returns the tasks that the replica then requests.
     private static func deliver(
         _ deltas: [TaskDelta], hops: UInt8, to replica: inout TableReplica
     ) -> [TaskID] {
@@ -74,7 +74,7 @@ import Testing
         return lacking
     }
 
-    /// Nearly sorted: most changes come after what they build upon, some before, some twice.
+    /// Shuffles slightly: most deltas follow their predecessors, some come early, some twice.
     private static func disordered(
         _ deltas: [TaskDelta], _ generator: inout Splitmix
     ) -> [TaskDelta] {
@@ -97,7 +97,7 @@ import Testing
         let all = TableFirstLookTests.disordered(
             TableFirstLookTests.history(&generator), &generator)
         let hops = UInt8(seed % 3)
-        // Some of the tasks are known before, so that others' records come between theirs.
+        // Deliver some tasks in advance, so that known and new records interleave.
         let known = Int.random(in: 0..<all.count, using: &generator)
         var together = TableFirstLookTests.replica()
         var apart = TableFirstLookTests.replica()
@@ -116,7 +116,7 @@ import Testing
         together.table.tasks.checkInvariants()
     }
 
-    @Test func `what comes again with a message is known, and nothing is written`() {
+    @Test func `repeated deltas change nothing, and cause no write`() {
         var generator = Splitmix(state: 1)
         let all = TableFirstLookTests.history(&generator)
         var replica = TableFirstLookTests.replica()

@@ -11,7 +11,6 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The limits on ended tasks: which tasks they remove, and when.
 @Suite struct TableHistoryTests {
     /// Replicas that keep ended tasks for a day, the newest three, and each for ten minutes at least.
     private func bench(
@@ -60,7 +59,7 @@ import Testing
         return bench.isConverged ? bench.replicas[0].table.records.map(\.id.value.low) : nil
     }
 
-    @Test func `the cap keeps the newest, but cuts nothing young and no own retention`() {
+    @Test func `the cap keeps the newest tasks, young ones and those with their own retention`() {
         var bench = bench()
         end(1...1, retention: .seconds(200_000), in: &bench)
         end(2...2, retention: .seconds(60), in: &bench)

@@ -78,7 +78,7 @@ struct TableLattice: Lattice, Equatable {
         return replica.table.canonicalBytes() != before
     }
 
-    /// By content; fingerprints must tell the same, and the indices must fit.
+    /// Compares by content, and checks that fingerprints and indices agree.
     static func == (left: TableLattice, right: TableLattice) -> Bool {
         for table in [left, right] {
             table.replica.table.tasks.checkInvariants()
@@ -101,7 +101,7 @@ struct TableLattice: Lattice, Equatable {
         Issue.record("the table is not \(found.law), seed \(found.seed): \(found.steps)")
     }
 
-    @Test func `a table that replaces what it knows by what comes is found out, in few steps`() {
+    @Test func `a table that overwrites instead of joining is caught in few steps`() {
         let laws = LatticeLaws(
             hasDeltas: true, draw: TableLattice.draw,
             build: { TableLattice($0, mutation: .replacesByOlder) })
@@ -128,7 +128,7 @@ struct TableLattice: Lattice, Equatable {
     }
 
     @Test(.slow, arguments: 0..<30 as Range<UInt64>)
-    func `every change of one's own is a step up`(seed: UInt64) {
+    func `every local change is inflationary`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var table = TableLattice([])
         for number in 0..<40 as Range<UInt64> {
@@ -157,7 +157,7 @@ struct TableLattice: Lattice, Equatable {
         }
     }
 
-    /// Rows that differ from the first in one thing each: absent things from zero, too.
+    /// A base row and variants that differ in one field each, including absent versus zero.
     private static func relatives() throws -> [AttemptRow] {
         let plain = AttemptRow(
             token: FencingToken(generation: 1, index: 1), session: SessionID(1),
@@ -183,7 +183,7 @@ struct TableLattice: Lattice, Equatable {
             { $0.usage = usage([1, 0, 0, 0]) }, { $0.usage = usage([0, 1, 0, 0]) },
             { $0.usage = usage([0, 0, 1, 0]) }, { $0.usage = usage([0, 0, 0, 1]) },
         ]
-        // What a newer version writes behind a row has no other way in.
+        // Decoding is the only way to build a row with a newer version's trailing bytes.
         let tails = try [[9], [9, 0], [0, 9]].map { (tail: [UInt8]) in
             var writer = ByteWriter()
             writer.blob(plain.encoded.dropFirst() + tail)
@@ -197,7 +197,7 @@ struct TableLattice: Lattice, Equatable {
             }
     }
 
-    @Test func `a row's fingerprint tells of every field, and is the same for equal rows`() throws {
+    @Test func `a row's fingerprint covers every field, and matches for equal rows`() throws {
         let drawn = (0..<2_000 as Range<UInt64>).map { seed in
             var generator = Splitmix(state: seed)
             return TableDraws.row(&generator)
@@ -213,7 +213,7 @@ struct TableLattice: Lattice, Equatable {
         #expect(prints.count == Set(relatives + drawn).count)
     }
 
-    /// Nodes of all kinds of machines compare them.
+    /// Fingerprints are compared across machine architectures.
     @Test func `a row's fingerprint is the same everywhere`() {
         var row = AttemptRow(
             token: FencingToken(generation: 1, index: 2), session: SessionID(3),

@@ -45,7 +45,7 @@ import Testing
             })
     }
 
-    @Test func `a patch makes of the row before what the holder made of it`() throws {
+    @Test func `a patch applied to the previous row gives the holder's row`() throws {
         let sender = NodeID(Wide128(high: 1, low: 1))
         for seed in 0..<300 as Range<UInt64> {
             var generator = Splitmix(state: seed)
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test(.slow) func `a patch makes a new row of nothing, whoever passes it on`() throws {
+    @Test(.slow) func `a patch without a base creates the row, even when forwarded`() throws {
         for seed in 0..<300 as Range<UInt64> {
             var generator = Splitmix(state: seed)
             var row = TableDraws.row(&generator)
@@ -95,7 +95,7 @@ import Testing
             seed: number, at: .zero)
     }
 
-    /// Takes in a message and writes everything down.
+    /// Delivers a message, and completes all resulting writes.
     private static func deliver(
         _ bytes: [UInt8], to replica: inout TableReplica
     ) -> [[UInt8]] {
@@ -133,7 +133,7 @@ import Testing
         _ = TableLawTests.deliver(all.encoded, to: &plain)
 
         var other = TableLawTests.replica(2)
-        // Submissions first: what can't be placed is refused, and would come again.
+        // Submissions go first, since deltas of unknown tasks are refused and would be resent.
         var rest = deltas.filter { $0.submission == nil }
         rest += rest.filter { _ in Bool.random(using: &generator) }
         rest =
@@ -171,7 +171,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 0..<60 as Range<UInt64>)
-    func `what a replica is sent makes it the join of both, and is all news to it`(seed: UInt64) {
+    func `a sync sends only news, and makes the replica the join of both`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var left = TableLawTests.replica(1)
         var right = TableLawTests.replica(2)
@@ -285,11 +285,11 @@ import Testing
     }
 
     @Test(.slow, arguments: 0..<40 as Range<UInt64>)
-    func `a shortened ID finds what comparing texts finds`(seed: UInt64) {
+    func `lookup by short ID agrees with string matching`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var replica = TableLawTests.replica(1)
         let deltas = (1...60 as ClosedRange<UInt64>).map { number in
-            // Few bits differ, so that beginnings and ends meet.
+            // Vary few bits, so that prefixes and suffixes collide.
             let high = 0x0190_0000_0000_7000 | (generator.next() % 3) << 40
             let low = 0x8000_0000_0000_0000 | generator.next() & 0xF0F
             var delta = TaskDelta(

@@ -14,13 +14,12 @@ import NodeInspection
 /// Replicas in virtual time: links that take time, lose datagrams and carry only so much, and disks
 /// that answer late.
 struct TableLoadBench {
-    /// How a link behaves.
     struct Link {
         var delay: Duration = .milliseconds(1)
         /// The share of datagrams that are lost, in thousandths.
         var lossPerMille: UInt64 = 20
         var sizeBytesPerSecond = 125_000_000
-        /// What is sent while so much is under way is lost.
+        /// The link's buffer size; packets beyond it are dropped.
         var queueSizeBytesMax = 8 << 20
         /// When all that was sent will have arrived.
         var idle = Instant.zero
@@ -39,11 +38,11 @@ struct TableLoadBench {
     private var events = TimerHeap<Event>()
     private var wakes: [Instant?]
     private var random: SeededGenerator
-    /// The most that ever waited in each queue of any node, and what may.
+    /// For each queue, its peak length on any node, and its limit.
     private(set) var highWater: [String: (count: Int, countMax: Int)] = [:]
     /// The most bytes that were ever under way on a link.
     private(set) var linkSizeBytesMax = 0
-    /// What did not fit a link.
+    /// The number of packets dropped because a link was full.
     private(set) var overflows = 0
     private(set) var copies: [TaskID: Int] = [:]
     private(set) var sentSizeBytes = 0
@@ -116,7 +115,6 @@ struct TableLoadBench {
             due: links[sender][target].idle + link.delay)
     }
 
-    /// Lets time pass.
     mutating func run(for duration: Duration) {
         let end = now + duration
         while let due = events.next, due <= end, let event = events.popDue(at: due) {

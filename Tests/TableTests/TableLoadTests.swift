@@ -94,7 +94,7 @@ import Testing
             bench.replicas.allSatisfy { $0.push.submissions.isEmpty && $0.table.outbox.isEmpty })
     }
 
-    @Test func `a node that hears nothing for a while costs the others nothing, and catches up`() {
+    @Test func `a node cut off for a while costs the others nothing, and catches up`() {
         let configuration = TableConfiguration(retention: .seconds(3_600))
         var bench = TableLoadBench(seed: 2, count: 5, configuration: configuration)
         for other in 0..<4 {
@@ -163,7 +163,7 @@ import Testing
         #expect(bench.sentSizeBytes - sentBefore <= tableSizeBytes * 5 / 2)
     }
 
-    @Test func `an answer has time to arrive, and longer after each that did not`() {
+    @Test func `the wait for a reply doubles after each lost one`() {
         func page(_ lower: Dot = .first, knows dot: Dot? = nil) -> DotPage {
             var set = DotSet()
             if let dot { set.insert(dot) }
@@ -181,7 +181,7 @@ import Testing
         for _ in 0..<8 {
             supply.begin(last, at: now)
             #expect(!isAllowed(page(), after: wait - .nanoseconds(1)))
-            // A page about other dots says nothing about the last one.
+            // A page that covers other dots does not show whether the last one arrived.
             #expect(!isAllowed(page(Dot(origin: 9, sequence: 0)), after: .zero))
             #expect(isAllowed(page(), after: .nanoseconds(1)))
             wait = min(wait * 2, SupplyUnderWay.waitMax)

@@ -90,7 +90,7 @@ import Testing
             ? nil : "parts outlive their array"
     }
 
-    /// Of two changes the first is lost: the context must not claim it.
+    /// The first of two changes is lost, and the context must not claim it.
     private func lostPush(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.persistAll(0)
@@ -112,7 +112,7 @@ import Testing
         bench.settle(rounds: 3)
         bench.disks[1][.task] = [:]
         bench.restart(1)
-        // It is the one that lists what it has.
+        // Make the damaged replica the one that sends its context.
         let digest = TableMessage.digest(bench.replicas[0].table.digest)
         bench.step(1, .received(digest.encoded, from: TableBench.id(0)))
         bench.settle(rounds: 40)
@@ -133,7 +133,7 @@ import Testing
         return isGone ? nil : "a collected task is back"
     }
 
-    /// A node that has lost its disk takes a task in before it hears from anybody.
+    /// A node that lost its disk accepts a task before it has synced with any peer.
     private func emptyDisk(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.settle(rounds: 3)
@@ -149,7 +149,7 @@ import Testing
         return isThere ? nil : "a task is taken for another"
     }
 
-    /// The row of a second attempt is lost, what became of it arrives.
+    /// A second attempt's row is lost, but its later update arrives.
     private func lostRow(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.attempt(1, token: 4, at: 0)

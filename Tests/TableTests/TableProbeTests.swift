@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Replicas whose digests come with membership's probes.
+/// Replicas whose digests are piggybacked on membership probes.
 @Suite struct TableProbeTests {
     private let task = TaskID(Wide128(high: 9, low: 1))
 
@@ -34,7 +34,7 @@ import Testing
         Issue.record("they talk without end")
     }
 
-    @Test func `equal replicas that are probed say nothing`() {
+    @Test func `equal replicas send nothing when probed`() {
         var bench = TableBench(seed: 1, count: 2)
         for _ in 0..<200 {
             bench.now = bench.now + .seconds(1)
@@ -43,14 +43,14 @@ import Testing
             for index in 0..<2 { bench.step(index, .deadlineReached) }
             #expect(bench.packets.isEmpty)
         }
-        // Without probes they ask by themselves.
+        // Without probes, a replica starts anti-entropy itself.
         bench.now = bench.now + .seconds(2)
         bench.step(0, .deadlineReached)
         #expect(!bench.packets.isEmpty)
     }
 
     @Test(arguments: [0, 1])
-    func `one probe in either direction is enough for what got lost`(prober: Int) {
+    func `one probe in either direction repairs a lost change`(prober: Int) {
         var bench = TableBench(seed: 2, count: 2)
         bench.step(
             0,
@@ -65,7 +65,7 @@ import Testing
         #expect(bench.isConverged)
     }
 
-    @Test func `what is no digest is passed over`() {
+    @Test func `a malformed digest is ignored`() {
         var bench = TableBench(seed: 3, count: 2)
         for bytes in [[], [3], [1, 2, 3], Array(repeating: 255, count: 32)] as [[UInt8]] {
             bench.step(0, .compared(bytes, with: TableBench.id(1), isAnswer: false))

@@ -25,7 +25,7 @@ import Testing
                 wall: WallTime(milliseconds: Int64(number)), wantedCopies: 2))
     }
 
-    /// Found with `simulate run --seed 16`: the node wanted to be woken at once, again and again.
+    /// Found with `simulate run --seed 16`: the node's deadline stayed in the past, so it spun.
     @Test func `a change whose task goes before it is pushed leaves nothing due`() throws {
         var bench = TableBench(seed: 1, count: 2)
         submit(1, at: 0, in: &bench)
@@ -89,7 +89,7 @@ import Testing
         #expect(bench.copies[task(1)] ?? 0 >= 2)
     }
 
-    /// Hands over all that is under way, and what follows from it, at this very time.
+    /// Delivers all packets in flight and their replies, without advancing time.
     private func exchange(in bench: inout TableBench) {
         while !bench.packets.isEmpty || bench.pending.contains(where: { !$0.isEmpty }) {
             for index in bench.replicas.indices { bench.persistAll(index) }
@@ -110,7 +110,7 @@ import Testing
         #expect(bench.copies[task(1)] ?? 0 >= wanted)
     }
 
-    @Test func `copies that are lacking are sought among those who have none`() throws {
+    @Test func `missing copies are requested only from nodes that have none`() throws {
         var bench = TableBench(seed: 2, count: 60)
         bench.submit(1, at: 0, copies: 31)
         bench.packets.removeAll { $0.to.isMultiple(of: 2) }

@@ -3,11 +3,11 @@ import Testing
 
 @testable import Table
 
-/// What each kind of record answers to the questions of shared code.
+/// The properties that each kind of task record reports to shared code.
 @Suite struct TaskKindTests {
     private static let owner = TaskID(Wide128(high: 1, low: 2))
 
-    /// The questions that a kind answers with yes.
+    /// The names of the properties that are true for a spec's kind.
     private func answers(_ change: (inout TaskSpec) -> Void) -> String {
         var spec = TaskSpec(command: ["work"])
         change(&spec)

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Bounds a failing test; nothing waits this long otherwise. */
+/** The timeout for every wait; only a failing test reaches it. */
 const PATIENCE_MS = 300_000;
 const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, End: 35, Home: 36, ArrowLeft: 37, ArrowRight: 39, ArrowDown: 40 };
 
@@ -168,7 +168,7 @@ class Page {
   async click(selector, text = "", offset = null) {
     const point = await this.until(`${selector} with '${text}'`, (all, start, at) => {
       const element = [...document.querySelectorAll(all)].find((each) => each.textContent.startsWith(start));
-      // An action's effect can show before its answer has closed the dialog, which would take the click.
+      // A dialog may stay open briefly after its action shows, and would swallow the click.
       if (document.querySelector("dialog[open]")?.contains(element) === false) return null;
       element.scrollIntoView({ block: "nearest" });
       const box = element.getBoundingClientRect();

@@ -1,4 +1,4 @@
-// The steps of page.test.mjs about what one look must tell: headline, counts, waits, and charts beside a long log.
+// The steps of page.test.mjs about the at-a-glance view: headline, counts, waits, and charts beside a long log.
 
 import assert from "node:assert/strict";
 import { step } from "./browser.mjs";
@@ -55,6 +55,6 @@ export async function isTrueAtAGlance(page, { api, submit, reaches, program }, i
     assert.equal(await page.run(() => scrollY), 0);
   });
   await api(`/v1/tasks/${array}/cancel`, {});
-  // The page stays on its open log.
+  // Later steps need this task, whose log stays open on the page.
   ids.talker = talker;
 }

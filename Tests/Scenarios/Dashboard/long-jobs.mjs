@@ -89,7 +89,7 @@ async function showsFailures(page, { submit, reaches, markup }) {
   await step("an array lists its failed members in pages, with the ends of their logs", async () => {
     const script = `i=$MAGPIE_ARRAY_INDEX; seq 9; echo '${markup}' $i; [ $((i % 2)) = 0 ] && [ $i != 24 ] || exit 7`;
     const id = await submit("odd", script, { array: { indices: "1-24", chunk: 8 } });
-    // If the last chunk ends first, its members are on the first page for a while, and are read there too.
+    // Wait for the whole array, or the last chunk's members could briefly be on the first page.
     await reaches(id, "failed");
     await page.go(`tasks/${id}`);
     await page.shows("[aria-label='Failed members']", /^Failed members 13 of 24 .* 1–10 of 13/);

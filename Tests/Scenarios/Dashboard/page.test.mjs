@@ -34,7 +34,7 @@ const gate = (name) => `until [ -e /shared/${name} ]; do sleep 0.1; done`;
 const openGate = (name) => writeFileSync(`${SHARED}/${name}`, "");
 const unplaceable = { constraints: ["rack=none"] };
 
-/** Runs in the page; a headless window is never hidden by itself. */
+/** Fakes a hidden page, since a headless window is never hidden. */
 function setHidden(value) {
   Object.defineProperty(document, "hidden", { value, configurable: true });
   document.dispatchEvent(new Event("visibilitychange"));
@@ -224,7 +224,7 @@ async function keepsOthersOut(page, ids) {
     await api(`/v1/tasks/${ids.talker}/cancel`, {});
     await reaches(ids.talker, "canceled");
     assert.deepEqual(page.requests.slice(1).filter((url) => !url.startsWith(base)), []);
-    // The browser logs every refusal, and a task can end just before the page asks what it uses.
+    // Ignore 409 on /stats: the browser logs it, and a task can end just before the page asks for its usage.
     assert.deepEqual(page.problems.filter((problem) => !/status of 409 .*\/stats$/.test(problem)), []);
   });
 }

@@ -26,7 +26,7 @@ try {
     const reading = await page.run(read);
     if (reading !== last) console.log(reading);
     last = reading;
-    // Requests fail while the node is down; a script must not.
+    // Failed requests are expected while the node is down; script errors are not.
     const errors = page.problems.filter((problem) => !problem.startsWith("Failed to load resource"));
     if (errors.length > 0) throw new Error(errors.join("\n"));
   }

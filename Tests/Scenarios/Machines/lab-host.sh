@@ -7,7 +7,7 @@
 
 failed=()
 
-# try DESCRIPTION COMMAND...: a check that is listed if it fails, and leaves no task in the way of the next.
+# try DESCRIPTION COMMAND...: runs a check, records a failure, and cancels leftover tasks.
 try() {
     local before=$failures
     check "$@"
@@ -15,10 +15,10 @@ try() {
     client cancel --mine >/dev/null 2>&1 || true
 }
 
-# login SCRIPT: runs it in an ssh session of the user from NSS.
+# login SCRIPT: runs the script over ssh as the NSS user.
 login() { laptop ssh -n gpu3 "PATH=~/.local/bin:\$PATH; set -e; $1"; }
 
-# submit ARGUMENT...: that user's `client run`.
+# submit ARGUMENT...: runs `client run` as the NSS user.
 submit() { login "client run ${*@Q}"; }
 
 # task_has TASK FILTER: the jq filter holds for the task's status.
@@ -28,7 +28,7 @@ task_has() {
     jq --exit-status "$2" <<<"$status" || { echo "not $2: $status" && false; }
 }
 
-# await_task TASK FILTER: asks seldom, since the emulator needs the CPU.
+# await_task TASK FILTER: polls slowly, since the emulator needs the CPU.
 await_task() {
     local end=$((SECONDS + timeout))
     until task_has "$1" "($2) or (.state | IN(\"complete\", \"failed\", \"lost\"))" >/dev/null ||
@@ -89,7 +89,7 @@ follows_readme() {
     prints 3 laptop cat readme/model
 }
 
-# Outside the project, whose defaults could ask for best effort.
+# Runs outside the project, whose defaults could ask for best effort.
 follows_readme_in_python() {
     laptop mkdir -p calls
     laptop tee calls/example.py >/dev/null <<END
@@ -140,7 +140,7 @@ job() {
     login "cd /nfs/shared; rm -f out; trap 'cat out >&2' ERR; client slurm sbatch --wait -o out --wrap ${1@Q} >&2; cat out"
 }
 
-# automounts COMMAND...: it prints the name of the autofs folder, which is not mounted before.
+# automounts COMMAND...: unmounts the autofs folder, and checks that COMMAND prints its name.
 automounts() {
     on gpu3 sh -c '! grep -q " /nfs/auto/set " /proc/mounts || umount /nfs/auto/set'
     prints set "$@"
@@ -188,7 +188,7 @@ starts_without_mount() {
 waits_for_mount() {
     local task
     task=$(submit -d -v /nfs/shared:/d cat /d/name)
-    # A later task has had its turn.
+    # Run a later task, to show that this one was skipped.
     client run sleep 10
     task_has "$task" '.state == "queued"'
     mount_shared
@@ -253,7 +253,7 @@ part_rootless_limits() {
     try "a finished task has its usage" reports_usage
 }
 
-# outlives COMMAND...: a task has the same process and attempt afterwards, and ends well. COMMAND sees $task and $process.
+# outlives COMMAND...: a task keeps its process and attempt across COMMAND, which sees $task and $process.
 outlives() {
     local task process name=survivor$RANDOM
     task=$(client run -d sh -c 'trap "echo ended; exit" USR1; echo begun; while :; do sleep 1; done' "$name")
@@ -261,7 +261,7 @@ outlives() {
     await_task "$task" '.state == "running"'
     "$@"
     await_task "$task" '.state == "running" and .pause == null'
-    # The node has a lease again.
+    # Wait until the node has a lease again.
     client run true
     prints "$process" await_process "sh -c trap .* $name"
     client kill --signal USR1 "$task"
@@ -279,7 +279,7 @@ pauses_in_outage() (
     network gpu3 down
     await_task "$task" '.pause != null or .state != "running"'
     task_has "$task" '.pause != null'
-    # More than a lease.
+    # Wait longer than a lease.
     sleep 30
     says 0 '^frozen 1' on gpu3 sh -c 'cat "/sys/fs/cgroup$(cut -d: -f3 "/proc/$0/cgroup")/cgroup.events"' "$process"
 )

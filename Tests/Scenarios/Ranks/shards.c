@@ -47,7 +47,7 @@ static void pass(int step, const char *place) {
     while (is_gate(step, place)) usleep(50000);
 }
 
-// Returns whether any rank was told to stop.
+// Returns whether any rank got the stop signal.
 static int pass_unsaved(int step) {
     int own[2], any[2];
     if (!is_gate(step, "unsaved")) return 0;

@@ -72,7 +72,7 @@ cures_new_address() {
     await "the node knows" says 1 'gpu2 no longer has the address that it advertises .10.54.0.2.' client -N ssh://ops@gpu2 health
     says 0 'ops@gpu2 +root +restart; advertise=10.54.0.222' cluster up
     returns_results gpu2
-    # The same for a node that has chosen its address itself.
+    # Repeat for a node that chose its own address.
     cluster up ops@gpu2 --set advertise=
     move gpu2 222 2
     says 0 'ops@gpu2 +root +restart$' cluster up
@@ -201,7 +201,7 @@ shares_inputs() {
     prints "$(printf '%s\n' 'data/set 41943041' 'moved/a 2' 'src/b 2')" laptop sh -c 'cd large; find * -type f -printf "%p %s\n"'
 }
 
-# starts_alone COMMAND...: starts a daemon on gpu3 as lab, behind these words.
+# starts_alone COMMAND...: starts a daemon on gpu3 as lab, with COMMAND as a prefix.
 starts_alone() {
     laptop ssh -n gpu3 "$* setsid -f ~lab/.local/bin/daemon start >/tmp/alone.log 2>&1"
     await "it is ready" grep '^ready' "$lab/gpu3/tmp/alone.log"

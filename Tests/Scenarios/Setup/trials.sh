@@ -15,7 +15,7 @@ skips_bad_hosts() {
     prints '' daemons gpu1 gpu2
     power_on gpu3
     on gpu2 mount -t tmpfs -o size=20M full /opt
-    # Only what the host says is old.
+    # Fake an old glibc by replacing only the version that the host reports.
     install <(printf '#!/bin/sh\necho glibc 2.31\n') "$lab/gpu3/usr/local/bin/getconf"
     says 1 'root@gpu1 +up' cluster up "${roots[@]}"
     said_times 2 'FAILED root@gpu2: the disk /opt is full|FAILED root@gpu3: its system is too old'
@@ -182,7 +182,7 @@ completes_upgrade() {
         done
     done
     tasks_ran_once
-    # The tasks' build, and the node's.
+    # Two builds remain: the one that the tasks use, and the node's current one.
     prints 2 on gpu1 sh -c 'ls /opt/magpie/builds | wc -l'
     deletes_all
 }
@@ -256,7 +256,7 @@ returns_after_reboot() {
     deletes_all
 }
 
-# Without polkit, only root can do that.
+# Without polkit, only root can enable lingering.
 asks_for_linger() {
     local host
     says 0 "all hosts: .*loginctl enable-linger lab" cluster up "${three[@]}"

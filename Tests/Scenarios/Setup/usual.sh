@@ -40,14 +40,14 @@ processes() {
 
 daemons() { processes '/daemon (start|join)' "$@"; }
 
-# has_members COUNT: the cluster has never had other nodes than so many, and they are alive.
+# has_members COUNT: the member list has exactly COUNT nodes, all alive.
 has_members() {
     client nodes -o json | jq --exit-status "length == $1 and all(.state == \"alive\")"
 }
 
 node_ids() { client nodes -o json | jq -c 'map(.id) | sort'; }
 
-# Everything of Magpie's on the hosts.
+# Lists everything that Magpie has left on the hosts.
 traces() {
     find "$lab"/gpu?/{etc,opt,var,root,home} "$lab/laptop/home/me/.config/magpie/nodes" \
         \( -name '*magpie*' -o -name nodes \) -prune -print 2>/dev/null || true

@@ -3,7 +3,7 @@
 #SBATCH --output=/dev/null
 # shellcheck disable=SC2016 # Perl has its own variables.
 
-# The script, a task with a new title and its worker each note what they hear.
+# The script, a task that changes its process title, and its worker each log their signals.
 trap 'echo USR2 >>heard-script' USR2
 trap 'echo TERM >>heard-script' TERM
 srun perl -e '$0 = "x" x 100000; open my $log, ">>", fork ? "heard-task" : "heard-worker"; $log->autoflush;

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes the calls of Nextflow's Slurm executor.
+# Runs the Slurm commands that Nextflow's executor runs.
 set -eu
 mkdir nextflow && cd nextflow
 printf '%s\n' '#!/bin/bash' '#SBATCH '{'-J nf-a',"-o $PWD/.command.log",--no-requeue,'--signal B:USR2@30','-c 1','-t 00:10:00','--mem 100M'} \
