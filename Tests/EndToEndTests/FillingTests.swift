@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Real nodes with 2 cores and 1 GiB fill up with tasks that name no resources.
+/// Real nodes with 2 cores and 1 GiB fill up with tasks that request no resources.
 @Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct FillingTests {
     private func run(_ script: String) async throws {
@@ -18,9 +18,9 @@ struct FillingTests {
         try await run("client run --array 1-12 perl -e 'vec($x, 150 << 20, 8) = 1; sleep 6'")
     }
 
-    /// They stay small until both run, so no measurement can keep them apart.
+    /// Both tasks use little memory until both run, so measuring cannot keep them off one node.
     @Test(arguments: ["on-node-loss", "never"])
-    func `a task that its node had no memory for runs again, if it may`(restart: String)
+    func `a task killed for its node's lack of memory restarts, if it may`(restart: String)
         async throws
     {
         try await run(

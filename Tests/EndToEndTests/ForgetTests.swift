@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A task that waits for its node is freed by a person alone, once the lock knows the node's end.
+/// Only an operator can free a task that waits for a lost node, once the node's session ended.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ForgetTests {
-    @Test func `forgetting is refused while the node may live, and frees what waits for it`()
+    @Test func `forget is refused while the node may be alive, and frees tasks that wait for it`()
         async throws
     {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
@@ -24,7 +24,7 @@ struct ForgetTests {
             let holder = cluster.nodes[index]
             let asker = cluster.nodes[(index + 1) % 3]
 
-            // Before anybody could take it for dead.
+            // Ask while the node is still alive.
             let early = try await asker.client("nodes", "forget", holder.name)
             #expect(early.code == 1)
             #expect(
@@ -40,7 +40,7 @@ struct ForgetTests {
                 return seen?.attempt == 2 && seen?.state == "running" && seen?.node != holder.name
             }
 
-            // Whoever was forgotten ends what it ran before it works again.
+            // A forgotten node that restarts kills its old containers before it takes work.
             try await holder.start(["start"])
             let first = try #require(lines(beats).first)
             try await eventually("its copy has ended") {
@@ -53,7 +53,7 @@ struct ForgetTests {
         }
     }
 
-    /// Asks until it is granted, by ID; each refusal says why.
+    /// Retries `nodes forget` by ID; each refusal must give a reason.
     private func forget(
         _ node: TestNode, asking asker: TestNode, whileRefused check: () async throws -> Void
     ) async throws {

@@ -10,7 +10,7 @@ struct ForwardTests {
     private static let peer = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .deletingLastPathComponent().appendingPathComponent("Scenarios/Network/peer.py")
 
-    @Test func `connections are many, half-closed, stalled and reset, through any node`()
+    @Test func `many, half-closed, stalled and reset connections work through any node`()
         async throws
     {
         let api = LoopbackAddresses.draw(1)[0]
@@ -61,7 +61,7 @@ struct ForwardTests {
         }
     }
 
-    @Test func `a client and a task take so many connections, and the next one is refused`()
+    @Test func `connections beyond the per-client and per-task limits are refused`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
@@ -130,7 +130,7 @@ struct ForwardTests {
         }
     }
 
-    @Test func `run forwards its ports, and a busy one is refused before anything is submitted`()
+    @Test func `run forwards its ports, and refuses a busy port before it submits anything`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
@@ -196,7 +196,7 @@ struct ForwardTests {
         return task
     }
 
-    /// Runs `body` with the local port of a `client forward`, and returns what that client has said.
+    /// Runs `body` with the local port of a `client forward`, and returns that client's stderr.
     @discardableResult
     private func forward(
         _ task: String, to port: Int = 8_000, in cluster: TestCluster,

@@ -5,7 +5,7 @@ import Testing
 /// GPUs through real daemons; `/dev/zero` and `/dev/full` stand in for them.
 @Suite(.sharesCore, .timeLimit(.minutes(30)), .needsContainers)
 struct GPUTests {
-    /// Writes a spec as Windows would; the GPUs get their indices in this order.
+    /// Writes a CDI spec in UTF-16 with CRLF, as Windows would; GPUs are indexed in this order.
     private func writeSpec(_ gpus: [String], in folder: URL) throws {
         let devices = gpus.enumerated().map { index, gpu in
             "- name: '\(index)'\r\n  containerEdits:\r\n    additionalGids: [44]\r\n"
@@ -15,7 +15,7 @@ struct GPUTests {
         try text.data(using: .utf16)?.write(to: folder.appendingPathComponent("gpu.yaml"))
     }
 
-    @Test func `a running daemon follows its specs`() async throws {
+    @Test func `a running daemon picks up changes to its CDI specs`() async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-cdi-\(UUID().uuidString)")
         defer { try? FileManager.default.removeItem(at: folder) }
@@ -29,7 +29,7 @@ struct GPUTests {
             try await eventually("the waiting task has the new GPU") {
                 try await cluster.tasks(seenBy: node).first?.state == "running"
             }
-            // The holder's GPU gets another name.
+            // The running task's GPU changes its index from 0 to 1.
             try writeSpec(["full", "zero"], in: folder)
             let list = ["sh", "-c", "echo /dev/gpu* $OMP_NUM_THREADS"]
             let members = try await node.client(
@@ -76,7 +76,7 @@ struct GPUTests {
                 let result = try await node.client(["run", "-d"] + flags + ["sleep", "300"])
                 return (result.output.trimmingCharacters(in: .newlines), result.errors)
             }
-            // It waits for its node, so that it outlasts a slow restart.
+            // With `--on-partition wait`, the task survives a slow restart of the daemon.
             let holder = try await submit("--gpus", "1", "--on-partition", "wait").id
             try await eventually("the holder runs") {
                 try await cluster.tasks(seenBy: node).first?.state == "running"

@@ -3,7 +3,6 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// What all tests with real daemons rely on.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct HarnessTests {
     private static let isCheck = ProcessInfo.processInfo.environment["MAGPIE_STRICT"] != nil
 

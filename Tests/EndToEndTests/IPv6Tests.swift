@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Nodes that speak IPv6, and nodes that speak both.
+/// IPv6-only and dual-stack nodes.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct IPv6Tests {
-    /// A port that no other test has: one on all addresses meets whoever has its number on any.
+    /// A port outside other tests' range, since a wildcard bind conflicts with it on any address.
     private static func port() -> Int {
         let taken = LoopbackAddresses.ports
         return Int.random(in: (taken.lowerBound - 10_000)..<(taken.lowerBound - 2))
@@ -21,14 +21,14 @@ struct IPv6Tests {
         }
     }
 
-    @Test func `a node on all addresses of both kinds has peers of IPv4`() async throws {
+    @Test func `a dual-stack node on the wildcard address has IPv4 peers`() async throws {
         let old = LoopbackAddresses.draw(1)[0]
         try await TestCluster.run(of: 2, addresses: [old, "[::]:\(IPv6Tests.port())"]) { cluster in
             try await checkRuns(in: cluster)
         }
     }
 
-    @Test func `the API is had over IPv6 loopback`() async throws {
+    @Test func `the API works over IPv6 loopback`() async throws {
         let api = "[::1]:\(IPv6Tests.port())"
         try await TestCluster.run(of: 1, options: ["--api", api, "--api-insecure-loopback"]) {
             cluster in
@@ -43,7 +43,7 @@ struct IPv6Tests {
             #expect(reply.output == "hello\n", "\(node.name): \(reply.errors)")
             #expect(reply.errors.isEmpty, "\(node.name): \(reply.errors)")
         }
-        // What another node writes is read over a stream.
+        // Logs of tasks on another node are read over a stream connection.
         for task in try await cluster.tasks(seenBy: cluster.nodes[0]) {
             for node in cluster.nodes {
                 #expect(try await node.client("logs", task.id).output == "hello\n")

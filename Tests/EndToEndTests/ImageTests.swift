@@ -3,10 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Images that are brought to one node, and run on all.
+/// Images that are imported on one node, and run on all nodes.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ImageTests {
-    @Test func `an image that one node has runs on every node, and outlives that one`()
+    @Test func `an image imported on one node runs on every node, and survives that node's loss`()
         async throws
     {
         try await TestCluster.run(of: 3, options: ["--cpus", "2"]) { cluster in
@@ -27,7 +27,7 @@ struct ImageTests {
                 }
                 return true
             }
-            // Each takes a whole node until all of them run.
+            // Each task fills a whole node, and waits until all the tasks run.
             var tasks: [String] = []
             for node in cluster.nodes {
                 let reply = try await node.client(
@@ -57,7 +57,7 @@ struct ImageTests {
         }
     }
 
-    @Test func `what an image says of its process holds, and can be overridden`() async throws {
+    @Test func `an image's process configuration applies, and can be overridden`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             let tree = try await ImageTree(at: cluster.folder.appendingPathComponent("tree"))
@@ -87,7 +87,7 @@ struct ImageTests {
             #expect(try await run(["--entrypoint", "/usr/bin/id"], ["--", "-u"]) == "77\n")
             #expect(try await run(["--entrypoint", ""], ["/usr/bin/id", "-g"]) == "78\n")
 
-            // The image's signal ends it; SIGTERM would not.
+            // The image's stop signal ends the task, which ignores SIGTERM.
             let reply = try await node.client(
                 "run", "-d", "--grace", "60s", "--image", "app:1",
                 "trap '' TERM; trap 'echo told; exit 3' USR1; echo up; while :; do sleep 0.1; done")
@@ -131,7 +131,7 @@ struct ImageTests {
         Row("run --rootfs / --image box true", 125, "image"),
     ]
 
-    @Test func `bad input is refused with what to do, and leaves nothing`() async throws {
+    @Test func `bad input is refused with advice, and leaves nothing behind`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             for row in Self.refusals {

@@ -31,9 +31,9 @@ struct ImageTree {
         try FileManager.default.setAttributes([.posixPermissions: mode], ofItemAtPath: file.path)
     }
 
-    /// Packs the tree into an OCI layout whose configuration says this of the process.
+    /// Packs the tree into an OCI layout, with `process` as the image's process configuration.
     ///
-    /// `change` may alter the layer's bytes before they are described.
+    /// `change` may alter the layer's bytes before their digest is computed.
     func layout(at folder: URL, process: String, change: (Data) -> Data = { $0 }) async throws {
         let blobs = folder.appendingPathComponent("blobs/sha256")
         try FileManager.default.createDirectory(at: blobs, withIntermediateDirectories: true)

@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Images as users meet them: pulled by `run`, faulty, or lost with a node.
+/// Images that are pulled by `run`, faulty, or lost with a node.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ImageUseTests {
-    /// A layout whose command prints a word.
+    /// An OCI layout whose command prints `word`.
     private func layout(
         _ cluster: TestCluster, saying word: String, change: (Data) -> Data = { $0 }
     ) async throws -> URL {
@@ -59,7 +59,7 @@ struct ImageUseTests {
             let node = cluster.nodes[0]
             let cut = try await layout(cluster, saying: "cut") { $0.prefix($0.count / 2 + 1) }
             let bare = try await layout(cluster, saying: "bare") { whole in
-                // The tree ends with a file of text: all zeros after it go.
+                // Strip the tar's zero padding. The last file is text, so no content is lost.
                 whole.prefix(through: whole.lastIndex { $0 != 0 } ?? 0)
             }
             #expect(try await node.client("image", "import", cut.path, "cut").code == 0)
@@ -73,7 +73,7 @@ struct ImageUseTests {
         }
     }
 
-    @Test func `an import survives the loss of its node at once`() async throws {
+    @Test func `an import survives the immediate loss of its node`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let (other, origin) = (cluster.nodes[0], cluster.nodes[2])
             let layout = try await layout(cluster, saying: "kept")
@@ -85,12 +85,12 @@ struct ImageUseTests {
         }
     }
 
-    @Test func `an import says when it has one copy, and why names the image once that is lost`()
+    @Test func `an import warns of a single copy, and client why names the image once it is lost`()
         async throws
     {
         try await TestCluster.run(of: 2, options: TestCluster.shortLease) { cluster in
             let (other, origin) = (cluster.nodes[0], cluster.nodes[1])
-            // The other node learns the name, but its store can take nothing in.
+            // The other node learns the image's name, but cannot store its content.
             let work = other.dataDirectory.appendingPathComponent("images/work")
             try FileManager.default.removeItem(at: work)
             let layout = try await layout(cluster, saying: "lost")

@@ -23,7 +23,7 @@ import Testing
                 contentsOfFile: "\(prefix)/lib/systemd/system/magpie.service", encoding: .utf8)
             #expect(unit.contains("\nExecStart=\"\(prefix)/bin/daemon\" start\n"))
 
-            // The entrance replaces the built daemon, its first argument, with the installed one.
+            // The wrapper replaces the built daemon, its first argument, with the installed one.
             let node = TestNode(
                 name: "installed", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("installed"), options: [],
@@ -148,7 +148,7 @@ import Testing
             return result.output.trimmingCharacters(in: .newlines)
         }
         try await node.start(["start"])
-        // Neither a slow start nor a second attempt can pass for a task that kept running.
+        // With these options, neither a slow start nor a retry can pass for a surviving task.
         let task = try await client(
             "run", "-d", "--restart", "never", "--on-partition", "wait", "sh", "-c",
             "echo started; exec sleep infinity")

@@ -3,7 +3,7 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// Tokens with real daemons: for so many machines, and taken back.
+/// Join tokens with real daemons: use limits and revocation.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct JoinTokenTests {
     private func token(_ words: String..., of node: TestNode) async throws -> ProgramResult {
@@ -16,7 +16,7 @@ struct JoinTokenTests {
     private func join(_ seed: TestNode, _ token: String, in cluster: TestCluster) async throws
         -> ProgramResult
     {
-        // The time-out ends what has joined against all expectation.
+        // The timeout stops a daemon that unexpectedly joined.
         try await Program.run(
             "/usr/bin/timeout",
             [
@@ -26,7 +26,7 @@ struct JoinTokenTests {
             ])
     }
 
-    @Test func `a token for one machine lets one in, and one that was revoked lets none in`()
+    @Test func `a single-use token admits one machine, and a revoked token admits none`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
@@ -52,7 +52,7 @@ struct JoinTokenTests {
             let list = try await token("list", of: issuer).output
             #expect(list.contains("1 of 1") && list.contains("used up"))
             #expect(list.contains("revoked") && !list.contains("mgp1-"))
-            // By its name, too.
+            // A token can also be revoked by name.
             let third = try await token("--ttl", "10m", of: issuer).errors
             let name = String(
                 try #require(third.split(separator: " ").dropFirst().first).dropLast())
@@ -97,14 +97,14 @@ struct JoinTokenTests {
             }
             #expect(logs[0].contains("daemon join \(issuer.address)\n"))
             #expect(!logs.joined().contains("mgp1-"))
-            // A member needs its file no more.
+            // A node that has joined no longer needs its token file.
             try FileManager.default.removeItem(atPath: file)
             try await second.start(["join", issuer.address] + words)
             await second.stop()
         }
     }
 
-    @Test func `at terminals the founder shows a token, and a joiner asks for it unseen`()
+    @Test func `the bootstrap node shows a token, and a joiner reads it without echo`()
         async throws
     {
         let folder = FileManager.default.temporaryDirectory

@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A node's key is renewed while it works; the old one is worth nothing.
+/// A node's key is rotated while the node works, and the old key becomes useless.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct KeyRotationTests {
-    @Test func `a node renews its key while its tasks run, and restarts under it`() async throws {
+    @Test func `a node rotates its key while tasks run, and restarts with it`() async throws {
         try await TestCluster.run(of: 3) { cluster in
             try await eventually("all three vote") {
                 try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
@@ -45,7 +45,7 @@ struct KeyRotationTests {
                 }
             }
             #expect(try await id(of: holder, seenBy: others[0]) == identity)
-            // The same attempt, and the node works on.
+            // The task is still in its first attempt.
             let seen = try await cluster.tasks(seenBy: others[0]).first { $0.id == task }
             #expect(seen?.attempt == 1 && seen?.state == "running")
             #expect(try await holder.client("run", "true").code == 0)
@@ -58,7 +58,7 @@ struct KeyRotationTests {
         }
     }
 
-    /// A copy of the disk from before: nobody answers it.
+    /// Checks that no peer answers a disk copy from before the rotation.
     private func standsAlone(_ copy: URL) async throws {
         let ghost = TestNode(
             name: "ghost", address: LoopbackAddresses.draw(1)[0], dataDirectory: copy,

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What programs find in the ranks of a task; the command lines are in `Tests/Scenarios/Ranks`.
+/// The environment inside the ranks of a task; the scripts are in `Tests/Scenarios/Ranks`.
 @Suite(.needsCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct LauncherTests {
     private let folder = FileManager.default.temporaryDirectory

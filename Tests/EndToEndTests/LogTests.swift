@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Output of tasks as users read it: parts of it, with times, and when its node is gone.
+/// Reading task logs: ranges, timestamps, and after the task's node is gone.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct LogTests {
     private func submit(
@@ -13,7 +13,7 @@ struct LogTests {
         return reply.output.trimmingCharacters(in: .whitespacesAndNewlines)
     }
 
-    @Test func `parts of the output, by count, stream and time`() async throws {
+    @Test func `logs can be filtered by count, stream and time`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             let id = try await submit("echo 1; echo 2; echo bad >&2; echo 3", to: node)
@@ -29,12 +29,12 @@ struct LogTests {
             #expect(lines.allSatisfy { $0.hasPrefix("20") && $0.contains("Z ") }, "\(stamped)")
             #expect(try await node.client("logs", "--since", "1h", id).output == "1\n2\n3\n")
             #expect(try await node.client("logs", "--until", "1h", id).output == "")
-            // Everything that could be wanted has been written: following ends.
+            // The `--until` time is in the past, so following ends at once.
             let past = try await node.client("logs", "-f", "--until", "1h", id)
             #expect(past.code == 0 && past.output == "", "\(past.errors)")
             let bad = try await node.client("logs", "--since", "soon", id)
             #expect(bad.code == 1 && bad.errors.contains("is not a valid time"), "\(bad.errors)")
-            // A program that never pauses keeps nobody who does not follow it.
+            // Without `--follow`, the command returns even if the program never stops writing.
             let fast = try await submit("exec yes", to: node)
             try await eventually("the last lines of a fast program") {
                 try await node.client("logs", "-n", "2", fast).output == "y\ny\n"
@@ -65,11 +65,11 @@ struct LogTests {
         }
     }
 
-    @Test(.slow) func `who stays with a task gets all of its output, also more than a node keeps`()
+    @Test(.slow) func `an attached client gets all output, even more than a node keeps`()
         async throws
     {
         try await TestCluster.run(of: 2) { cluster in
-            // With the time of each of its short lines many times the usual size of a log.
+            // With a timestamp on each short line, this is many times the usual log size.
             let output = "seq 5300000"
             let copy = cluster.shared.appendingPathComponent("out").path
             let run = "\(Program.path("client")) run \(output) > \(copy) && cksum < \(copy)"
@@ -127,7 +127,7 @@ struct LogTests {
         }
     }
 
-    /// How many logs of a node end their first segment with the note.
+    /// How many of a node's logs have the trim marker in their first segment.
     private func trimmedCount(on node: TestNode) -> Int {
         let logs = node.dataDirectory.appendingPathComponent("logs").path
         let names = (try? FileManager.default.contentsOfDirectory(atPath: logs)) ?? []
@@ -141,7 +141,7 @@ struct LogTests {
 
     @Test func `the last output outlives its node`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
-            // It never ends, so its log is not stored, and the copies are all that is left.
+            // The task never ends, so its log is not stored, and only the peers' copies remain.
             let id = try await submit(
                 "echo first; echo bad >&2; echo last; exec sleep 600",
                 ["--restart", "never", "--patience", "3s"],
@@ -153,7 +153,7 @@ struct LogTests {
                 try await cluster.tasks(seenBy: cluster.nodes[0]).first { $0.id == id })
             let holder = try #require(cluster.nodes.first { $0.name == task.node })
             let others = cluster.nodes.filter { $0.name != holder.name }
-            // Part of it may come on its own: what a program says on both ways has no order.
+            // The copy may arrive in parts, and stdout and stderr have no mutual order.
             try await eventually("both others keep a copy of all") {
                 others.allSatisfy { node in
                     let folder = node.dataDirectory.appendingPathComponent("log-copies")

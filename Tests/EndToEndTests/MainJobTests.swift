@@ -2,9 +2,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The main job with real daemons and containers.
+/// Running commands, with real daemons and containers.
 ///
-/// Needs root; elsewhere it is skipped, and says so.
+/// Needs root; otherwise it is skipped with a message.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct MainJobTests {
     @Test func `a command runs once, and its streams and exit code come back`() async throws {
@@ -30,7 +30,7 @@ struct MainJobTests {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let first = cluster.nodes[0]
             var ids: [String] = []
-            // Who takes a task is chance: there are more until the last node has one.
+            // Placement is random, so keep submitting until the last node has a task.
             try await eventually("the last node runs something") {
                 for _ in 0..<4 {
                     let reply = try await first.client(
@@ -133,7 +133,7 @@ struct MainJobTests {
         }
     }
 
-    @Test func `a daemon that restarts takes its running tasks over`() async throws {
+    @Test func `a daemon that restarts adopts its running tasks`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path

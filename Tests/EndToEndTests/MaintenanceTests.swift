@@ -9,7 +9,7 @@ import Testing
 /// What an operator sees of `nodes drain`, `nodes resume` and `health`.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct MaintenanceTests {
-    @Test func `a drain outlasts its client and its daemon, and health follows it`() async throws {
+    @Test func `a drain outlasts its client and its daemon, and health reports it`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             func expect(_ arguments: String..., code: Int32, _ text: String) async throws {
@@ -21,7 +21,7 @@ struct MaintenanceTests {
             try await eventually("the task runs") {
                 try await cluster.tasks(seenBy: node).first?.state == "running"
             }
-            // The shell records its process ID, and then becomes the client.
+            // The shell records its process ID, and then execs the client.
             let (errors, id) = (cluster.folder.path + "/errors", cluster.folder.path + "/pid")
             let script = "echo $$ > \(id); exec \"$@\" 2> \(errors)"
             async let interrupted = Program.run(

@@ -10,7 +10,7 @@ import Testing
     private static let rules = Checkout.path("Packaging/Monitoring/alerts.yml")
     private static let dashboard = Checkout.path("Packaging/Monitoring/grafana-dashboard.json")
 
-    /// The one that `Scripts/test` has fetched, or that is installed.
+    /// The path of promtool, as fetched by `Scripts/test` or found in `PATH`.
     private static let promtool =
         ([Checkout.path(".build/tools")]
         + ProcessInfo.processInfo.environment["PATH", default: ""].fields(separatedBy: ":"))
@@ -91,7 +91,7 @@ import Testing
             let waited = try await total("queue_wait_seconds_sum")
             #expect(abs(waited - max((times[1] - max(times[0], times[2])).seconds, 0)) < 0.002)
 
-            // Two chunks, and two attempts of which only the first has waited.
+            // Two chunks, and two attempts, of which only the first counts as a queue wait.
             _ = try await node.client(
                 "wait", run("--array", "1-4", "--chunk", "2", "true"),
                 run("--restart", "on-failure:1", "false"))
@@ -122,8 +122,7 @@ import Testing
         }
     }
 
-    @Test func `a daemon that cannot start says so in JSON, however it was asked to`() async throws
-    {
+    @Test func `a start error is logged as JSON, however the format was set`() async throws {
         try await Checkout.withScratchDirectory { folder in
             let file = folder.appendingPathComponent("config")
             try Data("bogus = 1\nlog-format = json\n".utf8).write(to: file)

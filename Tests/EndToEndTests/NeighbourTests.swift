@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// One task's mistake hurts only that task, on a node with a small disk and little memory.
+/// A misbehaving task harms only itself, on a node with a small disk and little memory.
 @Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct NeighbourTests {
     private func onSmallNode(
@@ -59,7 +59,7 @@ struct NeighbourTests {
         }
     }
 
-    @Test func `a task that gives way to a reservation runs again afterwards`() async throws {
+    @Test func `a task displaced by a reservation runs again afterwards`() async throws {
         try await onSmallNode(options: [["--memory", "600M"]]) { _, shell, _ in
             try await shell.run(
                 #"""

@@ -6,7 +6,7 @@ import NodeIO
 import TestSupport
 import Testing
 
-/// Real daemons with a long past: views of many frames, and many rows.
+/// Real daemons with a long history: member lists that span many frames, and many rows.
 @Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct OldClusterTests {
     private let visitorCount = 10_000

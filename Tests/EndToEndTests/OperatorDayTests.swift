@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Plays the steps of `Docs/Guides/Maintenance.md` on five nodes that run arrays all the time.
+/// Runs the steps of `Docs/Guides/Maintenance.md` on five nodes that run arrays all the time.
 ///
-/// The commands and their expected output come from the page. A command that the page gains is
-/// played too, or fails the test.
+/// The commands and their expected output come from the page. A command added to the page is run
+/// too, or fails the test.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct OperatorDayTests {
     @Test(
         .slow, .needsContainers,
@@ -58,7 +58,7 @@ private struct Day {
     private let spare: TestNode
     private let load: ArrayLoad
     private let dashboard: DashboardPage
-    /// What each member really is: alive, drained or dead.
+    /// Each member's real state: alive, drained or dead.
     private var states: [String: String]
     private var hasLostNode = false
     /// The node that the last command resumed, which must now get work.
@@ -84,7 +84,7 @@ private struct Day {
     /// Kills only the daemon, which is the hard case: its containers go on until the guard ends them.
     mutating func loseNodeOfLongTask() async throws -> String {
         let holder = try await load.nodeOfLongTask()
-        // The dashboard's node must stay. Only a lost lease brings the task back there.
+        // Never kill the dashboard's node. The task moves there only after a lost lease.
         let name = holder == cluster.nodes[0].name ? cluster.nodes[1].name : holder
         try await node(name).kill()
         states[name] = "dead"
@@ -143,9 +143,9 @@ private struct Day {
         try #require((cluster.nodes + [spare]).first { $0.name == name })
     }
 
-    // MARK: The truth
+    // MARK: Checks
 
-    /// `client health` and the dashboard must come to say what the page shows, and that must be so.
+    /// Waits until `client health` and the dashboard match both the page and the real state.
     private func checkHealth(_ step: ConsoleStep) async throws {
         let running = states.filter { $0.value != "dead" }.keys.sorted()
         let mark = load.mark
@@ -153,7 +153,7 @@ private struct Day {
         for node in [await load.entry, try node(running[running.count - 2])] {
             try await settle("the health on \(node.name) is \(step.output)") {
                 let result = try await node.client("health")
-                // A busy test machine makes nodes suspect for moments, and it is right to say so.
+                // On a busy test machine nodes are briefly suspect, so ignore notes about that.
                 let text = result.output.replacing(/note: .* not answering, .*\n/, with: "")
                 return (result, try step.shows(text) && result.code == (hasLostNode ? 1 : 0))
             }
@@ -180,7 +180,7 @@ private struct Day {
             && sentences.allSatisfy { plain(reading.health).contains(plain($0)) }
     }
 
-    /// Like `eventually`, but a failure shows what was seen last.
+    /// Like `eventually`, but a failure shows the last value seen.
     private func settle<Seen>(
         _ what: String, _ look: () async throws -> (Seen, isRight: Bool)
     ) async throws {

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What works on the host works under `client run`, with no options.
+/// Programs that work on the host also work under `client run`, with no options.
 @Suite(.needsCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct OrdinaryProgramTests {
     private static let hasPrograms = ["g++", "python3", "node", "mvn", "java", "keytool"].allSatisfy
@@ -39,7 +39,7 @@ struct OrdinaryProgramTests {
         }
     }
 
-    @Test func `a hog is killed with the reason, and its neighbours go on`() async throws {
+    @Test func `a memory hog is killed with a reason, and others go on`() async throws {
         try await TestCluster.run(of: 1, options: ["--memory", "400M"]) { cluster in
             let node = cluster.nodes[0]
             let named = try await node.client("run", "-d", "--memory", "100M", "sleep", "1000")
@@ -63,7 +63,7 @@ struct OrdinaryProgramTests {
                     .trimmingCharacters(in: .newlines)
             }
             let busy = try await submit("sh", "-c", "while :; do :; done")
-            // Tasks still fit until the loop has been measured.
+            // More tasks still fit until the busy loop's CPU use has been measured.
             var waiting = ""
             try await eventually("a task waits because of measured use") {
                 let tasks = try await cluster.tasks(seenBy: node)

@@ -10,7 +10,7 @@ struct OutageTests {
         case allLinksDown, nodeCutOff, daemonStopped, othersOff
     }
 
-    /// Notes each start, and ends when it is told to.
+    /// A script that records each start, and ends when the file `go` appears.
     private static let script = """
         echo begun >>/shared/starts; echo partial >result
         until [ -e /shared/go ]; do sleep 0.05; done; echo done
@@ -55,9 +55,9 @@ struct OutageTests {
     }
 
     @Test(arguments: Outage.allCases)
-    func `the same process goes on`(outage: Outage) async throws {
+    func `the same process continues after an outage`(outage: Outage) async throws {
         try await onThreeNodes { cluster, network in
-            // A last attempt has the whole patience, however young it is.
+            // A task's last attempt gets the full patience, however briefly it has run.
             let index = try await start(["--restart", "never"], in: cluster)
             let others = cluster.nodes.indices.filter { $0 != index }
             let cuts = [.allLinksDown: [0, 1, 2], .nodeCutOff: [index]][outage] ?? []
@@ -83,7 +83,7 @@ struct OutageTests {
         }
     }
 
-    /// The program ends as it wakes, while the client's node still reads a copy of its log.
+    /// The program exits as soon as it is thawed, while the client's node still reads a log copy.
     @Test func `an attached client gets the output that follows an outage`() async throws {
         try await onThreeNodes { cluster, network in
             let script = "echo first; until [ -e /shared/go ]; do sleep 0.05; done; echo last"
@@ -139,7 +139,7 @@ struct OutageTests {
         }
     }
 
-    @Test func `a member whose database is empty founds no cluster`() async throws {
+    @Test func `a member whose database is empty does not bootstrap a new cluster`() async throws {
         try await TestCluster.run(of: 2) { cluster in
             let node = cluster.nodes[1]
             await node.stop()

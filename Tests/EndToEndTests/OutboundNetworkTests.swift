@@ -17,7 +17,7 @@ import Testing
 struct OutboundNetworkTests {
     private static let allow = ["--allow-outbound-network"]
     private static let fetch = ["curl", "-sS", "--max-time", "30"]
-    /// Found by the node's search domain.
+    /// A URL whose host name resolves through the node's search domain.
     private static let page = "http://files:8080/hello"
 
     @Test func `a task resolves and connects as its node does, but not to the node's loopback`()
@@ -113,8 +113,7 @@ struct OutboundNetworkTests {
         }
     }
 
-    @Test func `a node that does not allow it leaves the task waiting, and says why`() async throws
-    {
+    @Test func `a task waits on a node without outbound network, and says why`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             let task = try await node.client("run", "-d", "--network", "outbound", "true").output
@@ -123,7 +122,7 @@ struct OutboundNetworkTests {
         }
     }
 
-    @Test func `names resolve where the node's settings are a link to a file elsewhere`()
+    @Test func `names resolve when the node's resolv.conf is a symlink`()
         async throws
     {
         let link = #"""
@@ -139,7 +138,7 @@ struct OutboundNetworkTests {
 
     // MARK: Helpers
 
-    /// Runs a node and the servers; `body` also gets the words that enter the node's namespaces.
+    /// Runs a node and the servers; `body` also gets the command prefix for the node's namespaces.
     private func run(
         options: [String], placingSettings placing: String = #"mount --bind "$0" /etc/resolv.conf"#,
         _ body: @escaping @Sendable (TestCluster, [String]) async throws -> Void
@@ -189,7 +188,7 @@ struct OutboundNetworkTests {
         try FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\(process)/ns/net")
     }
 
-    /// The living processes with a name in the test's own network namespace.
+    /// The live processes named `name` in the test's own network namespace.
     private static func processes(_ name: String, in network: String) -> [pid_t] {
         ((try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []).filter {
             (try? Self.network(of: $0)) == network

@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-/// No output is lost in silence between arrays, their retries and their dependents.
+/// No output is silently lost between arrays, their retries and their dependents.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct OutputTests {
     @Test func `outputs are kept through retries and clashes, or their loss is reported`()

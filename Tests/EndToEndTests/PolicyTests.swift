@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// When tasks are run again, what is kept of that, and what a cut-off node says.
+/// Restart policies, the record of attempts, and the messages of a cut-off node.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct PolicyTests {
     private struct Status: Decodable {
@@ -25,7 +25,7 @@ struct PolicyTests {
         return reply.output.trimmingCharacters(in: .whitespacesAndNewlines)
     }
 
-    @Test func `failures, ends and time-outs are followed by as many attempts as asked for`()
+    @Test func `failures, exits and timeouts restart a task as often as its policy says`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
@@ -63,7 +63,7 @@ struct PolicyTests {
         }
     }
 
-    @Test func `a node that is cut off takes work in, says what it waits for, and starts it later`()
+    @Test func `a cut-off node accepts a task, says why it waits, and starts it later`()
         async throws
     {
         let network = try await TestNetwork.make(of: 3)
@@ -107,7 +107,7 @@ struct PolicyTests {
         #expect(end.code == 143 && end.output == "canceled\n", "\(end.errors)")
     }
 
-    /// Ends the client of a task that can't even be canceled now, and tells the task's ID.
+    /// Submits a task without a lock quorum, sends its client SIGTERM, and returns the task's ID.
     private func leaveQueued(_ cluster: TestCluster) async throws -> String {
         let errors = cluster.folder.appendingPathComponent("errors").path
         let script =

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A task gives way to a higher priority, and goes on from its checkpoint; a large one has room kept.
+/// A preempted task resumes from its checkpoint, and room is kept for a large task.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct PreemptionTripTests {
     @Test func `a preempted task saves its state, says so, and runs again`() async throws {

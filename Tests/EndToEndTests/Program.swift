@@ -3,7 +3,6 @@ import Glibc
 import Subprocess
 import SystemPackage
 
-/// What a program left behind.
 struct ProgramResult: Sendable {
     let code: Int32
     let output: String
@@ -12,7 +11,7 @@ struct ProgramResult: Sendable {
 
 /// Runs the programs of this package, and others, for tests.
 enum Program {
-    /// The folder in which the build put the executables: the one that holds the tests.
+    /// The build folder, which holds both the executables and the tests.
     static let folder = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
         .deletingLastPathComponent()
 
@@ -23,7 +22,7 @@ enum Program {
     /// The longest output that a test reads, in bytes.
     static let outputSizeBytesMax = 8 << 20
 
-    /// Runs a program of this package to its end as somebody who is not root.
+    /// Runs a program of this package to its end as an unprivileged user.
     static func run(
         _ name: String, _ arguments: [String], as user: TestUser?,
         environment: [String: String] = [:]
@@ -50,7 +49,7 @@ enum Program {
 }
 
 extension Program {
-    /// Runs the client, and calls back for each line that it prints, with its process ID.
+    /// Runs the client, and calls `onLine` with each output line and the client's process ID.
     static func watchClient(
         _ arguments: [String], of node: TestNode, environment: [String: String] = [:], errors: URL,
         onLine: @escaping @Sendable (String, pid_t) async throws -> Void
@@ -83,7 +82,7 @@ extension Program {
 }
 
 extension TerminationStatus {
-    /// The code as a shell shows it.
+    /// The exit code as a shell reports it.
     var shellCode: Int32 {
         switch self {
         case .exited(let code): Int32(code)

@@ -1,4 +1,4 @@
-/// What users do with tasks on three nodes; `api PATH` reads from the API, which also listens at `API`.
+/// Scenarios for tasks on three nodes; `api PATH` reads from the API, which also listens at `API`.
 enum RankScenarios {
     static let all = [
         FileScenario(

@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A cluster that has lost most of its voters goes on once a person has said so.
+/// A cluster that has lost most of its voters continues once an operator forces a new quorum.
 @Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct RecoverLockTests {
-    @Test func `the lock is begun anew when its majority is lost, and not before`() async throws {
+    @Test func `a new quorum can be forced only when the lock's majority is lost`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let last = cluster.nodes[0]
             try await eventually("all three vote") { try await voters(in: cluster) == 3 }
@@ -21,7 +21,7 @@ struct RecoverLockTests {
                 try await cluster.tasks(seenBy: last).map(\.state) == ["complete"]
             }
 
-            // Who comes back belongs to the new lock.
+            // Nodes that come back join the lock's new generation.
             for node in cluster.nodes.dropFirst() { try await node.start(["start"]) }
             try await eventually("all three vote again") { try await voters(in: cluster) == 3 }
             let reply = try await cluster.nodes[2].client("run", "true")

@@ -3,13 +3,13 @@ import Glibc
 import TestSupport
 import Testing
 
-/// Nodes of somebody who is not root: what they do, what they refuse, and that their leases hold.
+/// Rootless nodes: what they run, what they refuse, and that they enforce their leases.
 @Suite(
     .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .skipped(for: TestUser.obstacle))
 struct RootlessTests {
     @Test(arguments: TestUser.Kind.allCases)
-    func `an ordinary user's node runs tasks as him`(kind: TestUser.Kind) async throws {
+    func `a rootless node runs tasks as its user`(kind: TestUser.Kind) async throws {
         try await run(kind) { cluster, user in
             let node = cluster.nodes[0]
             let made = try await node.client(
@@ -36,7 +36,7 @@ struct RootlessTests {
     }
 
     @Test(arguments: TestUser.Kind.allCases)
-    func `what an ordinary user's node can't give is left to others, and said`(
+    func `a rootless node leaves tasks that it cannot support queued, and says why`(
         kind: TestUser.Kind
     ) async throws {
         try await run(kind) { cluster, _ in
@@ -96,7 +96,7 @@ struct RootlessTests {
                 #expect(owner.output == "word\n", "\(owner.errors)")
                 let other = try await node.client(["run", "--user", "35"] + read)
                 #expect(other.code != 0)
-                // With nobody but himself the user can't even remove what was unpacked.
+                // Without subordinate IDs the user cannot even remove the unpacked image.
                 await node.stop()
                 try Data().write(to: user.subordinates)
                 try await node.start(["start"])
@@ -114,7 +114,7 @@ struct RootlessTests {
             try await waitUntilRunning(id, cluster)
             await node.kill()
             try await node.start(["start"])
-            // In the namespaces of the task's own life.
+            // The exec enters the namespaces in which the task was first started.
             let beside = try await node.client("exec", id, "sh", "-c", "echo beside; exit 4")
             #expect(beside.code == 4 && beside.output == "beside\n", "\(beside.errors)")
             let used = try await node.client("stats", id, "-o", "json")
@@ -125,23 +125,23 @@ struct RootlessTests {
         }
     }
 
-    /// What befalls a daemon.
+    /// How the daemon fails.
     enum Blow: CaseIterable { case killed, frozen }
 
     @Test(arguments: Blow.allCases)
-    func `without its daemon no task of an ordinary user outlives the lease`(blow: Blow)
+    func `no rootless task outlives the lease without its daemon`(blow: Blow)
         async throws
     {
         try await run(.withOthers, options: TestCluster.shortLease) { cluster, user in
             let node = cluster.nodes[0]
             let nap = "\(user.id)"
-            // One that ignores signals, and one that runs as another user.
+            // One task ignores SIGTERM, and the other runs as another user.
             let ids = [
                 try await submit(["sh", "-c", "trap '' TERM; sleep \(nap)"], to: node),
                 try await submit(["--user", "nobody", "sleep", nap], to: node),
             ]
             for id in ids { try await waitUntilRunning(id, cluster) }
-            // A shell that has begun has yet to start its program.
+            // A running shell may not have started its program yet.
             try await eventually("both nap") { processes(of: nap).count >= 2 }
             switch blow {
             case .killed: await node.kill()
@@ -151,12 +151,12 @@ struct RootlessTests {
         }
     }
 
-    @Test func `the client finds an ordinary user's daemon, and the doctor what it lacks`()
+    @Test func `the client finds a rootless daemon, and the doctor reports what it lacks`()
         async throws
     {
         try await run(.alone) { cluster, user in
             let node = cluster.nodes[0]
-            // The usual place is that of the node's directory.
+            // Link the default data directory to the node's directory.
             let place = user.home.appendingPathComponent(".local/share")
             try FileManager.default.createDirectory(at: place, withIntermediateDirectories: true)
             try FileManager.default.createSymbolicLink(
@@ -167,7 +167,7 @@ struct RootlessTests {
             #expect(doctor.code == 0, "\(doctor.output)\(doctor.errors)")
             #expect(doctor.output.contains("rootless, in a user namespace"))
             #expect(doctor.output.contains("tasks can only run as root"))
-            // Who is root would not find what runs there.
+            // A purge as root would not find the rootless containers, so it is refused.
             let id = try await submit(["sleep", "1000"], to: node)
             try await waitUntilRunning(id, cluster)
             await node.stop()
@@ -177,7 +177,7 @@ struct RootlessTests {
         }
     }
 
-    /// The runner's own tests, run by an ordinary user: what keeps leases, stops tasks, and joins them.
+    /// Runs the runner's tests for leases, stopping and exec as an unprivileged user.
     @Test(
         .slow,
         arguments: [
@@ -185,7 +185,7 @@ struct RootlessTests {
             "ExecSessionTests/.*(the task's user|has started ends|with their task)",
             "ContainerTests/.*(outlives|without a bundle|daemon was away|missing|exit code)",
         ])
-    func `the runner does for an ordinary user what it does for root`(tests: String) async throws {
+    func `the runner's tests also pass rootless`(tests: String) async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-user-\(UUID().uuidString.prefix(8))")
         try FileManager.default.createDirectory(
@@ -198,7 +198,7 @@ struct RootlessTests {
             + [URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath().path]
             + ["--testing-library", "swift-testing", "--filter", "RunnerTests\\.\(tests)"]
         let result = try await Program.run(words[0], Array(words.dropFirst()))
-        // The guard ends when it has heard that nobody is left.
+        // The guard exits only once it learns that no container is left.
         try await eventually("nothing of it is left") {
             Leftovers.find(mentioning: folder.path, groups: []).isEmpty
         }
@@ -212,7 +212,7 @@ struct RootlessTests {
 
     // MARK: Helpers
 
-    @Test func `the owner's head job can submit to the host network, and a guest's cannot`()
+    @Test func `the owner's head job can submit to the host network, and another user's cannot`()
         async throws
     {
         let api = LoopbackAddresses.draw(1)[0]
@@ -266,7 +266,7 @@ struct RootlessTests {
         }
     }
 
-    /// The processes that have this word among their arguments, zombies not counted.
+    /// The processes that have `word` among their arguments, excluding zombies.
     private func processes(of word: String) -> [Int32] {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
         return names.compactMap { Int32($0) }.filter { id in

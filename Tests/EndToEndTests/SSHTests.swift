@@ -7,7 +7,7 @@ import Testing
     .sharesCore, .timeLimit(.minutes(30)),
     .skipped(for: TestSSH.obstacle))
 struct SSHTests {
-    @Test func `one session of ssh carries the whole API, as the user there`() async throws {
+    @Test func `one ssh session carries the whole API, as the remote user`() async throws {
         try await TestSSH.run { lab in
             try await checkRun(lab)
             try await checkStalledForward(lab)
@@ -40,7 +40,7 @@ struct SSHTests {
         #expect(output == "typed\n1\n1\nSlurmctld(primary) at ssh://two is UP")
     }
 
-    /// A connection that nobody reads holds back its sender, and none of 300 others.
+    /// Checks that an unread connection blocks its own sender, but none of 300 other connections.
     private func checkStalledForward(_ lab: TestSSH) async throws {
         let output = try await lab.output(
             #"""
@@ -78,13 +78,13 @@ struct SSHTests {
                 try await eventually(prompt) { terminal.screen.contains(prompt) }
                 try terminal.type(answer)
             }
-            // Without the password, no second ssh could have brought this.
+            // The password was typed only once, so this cannot have come through a second ssh.
             #expect(try await terminal.line(from: "code") == "code 7")
             #expect(terminal.screen.contains("caught") && !terminal.screen.contains("Welcome"))
         }
     }
 
-    /// Where nobody can give a password, none is sent, and a jump host is not tried for each node.
+    /// Checks that an unattended login sends no password, nor retries a jump host for each node.
     private func checkUnattendedLogins(_ lab: TestSSH) async throws {
         for command in [
             "client -N ssh://one-far,ssh://two-far list", "client -N ssh://one-piped list",
@@ -107,7 +107,7 @@ struct SSHTests {
         #expect(try lab.count("Failed", at: "gate") + lab.count("Failed", at: "one") == 0)
     }
 
-    /// Each command asks once; only what the user types can fail.
+    /// Checks that each command prompts once for the password, unless the answer is wrong.
     private func checkJumpHostPrompts(_ lab: TestSSH) async throws {
         let (list, right) = ("client -N ssh://one-far,ssh://two-far list", "\(lab.password)\n")
         let logins = try lab.count("Accepted", at: "two")
@@ -153,7 +153,7 @@ struct SSHTests {
         }
     }
 
-    /// The list's second entry refuses, until all commands have begun with the first.
+    /// A script that loses its node; the second node is unreachable until all commands have begun.
     private static func losingNode(_ daemon: pid_t) -> String {
         #"""
         export MAGPIE_NODE=ssh://two,ssh://one

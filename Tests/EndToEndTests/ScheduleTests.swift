@@ -5,7 +5,7 @@ import Testing
 /// Schedules as a user types them.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ScheduleTests {
-    @Test func `a schedule is managed through any node, and outlives the one that took it`()
+    @Test func `a schedule is managed through any node, and outlives the node that accepted it`()
         async throws
     {
         try await TestCluster.run(
@@ -62,7 +62,7 @@ struct ScheduleTests {
         }
     }
 
-    /// Writes a time zone whose clocks have just gone back by an hour, and begin a minute in 5 s.
+    /// Writes a time zone that has just gone back an hour, and whose next minute starts in 5 s.
     private func writeRepeatingZone(to file: URL) throws {
         let now = Int(Date().timeIntervalSince1970)
         let offset = 60 - (now + 5) % 60
@@ -129,7 +129,7 @@ struct ScheduleTests {
 }
 
 extension String {
-    /// The script with `shows COMMAND [NAME] PATTERN`, which searches a command's output.
+    /// Adds `shows COMMAND [NAME] PATTERN`, which searches a command's output, to a script.
     fileprivate var withShows: String {
         #"shows() { client schedule $1 ${3:+$2} | grep -e "${3:-$2}"; }"# + "\n" + self
     }

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The functions in `Scripts/lib` on which building and testing rest.
+/// The functions in `Scripts/lib` that building and testing depend on.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ScriptTests {
     /// The header prefixes a symbol as BoringSSL's does, and only the source file declares it.
     @Test func `the headers of BoringSSL are precompiled once, and keep their prefix`() async throws
@@ -76,7 +76,7 @@ import Testing
         #expect(result.output.contains("issue at 2") && result.output.contains("exit code 4"))
     }
 
-    @Test func `a build shows how far it is, and keeps the compiler's messages`() async throws {
+    @Test func `a build shows its progress, and keeps the compiler's messages`() async throws {
         // Each line takes 15 seconds of the shell's clock, and makes an object file.
         let result = try await run(
             """

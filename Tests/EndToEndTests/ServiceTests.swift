@@ -51,7 +51,7 @@ struct ServiceTests {
             """)
     }
 
-    @Test func `an upgraded service founds no cluster beside its old node`() async throws {
+    @Test func `an upgraded service does not bootstrap a second cluster`() async throws {
         try await run(
             """
             : >/etc/default/magpie

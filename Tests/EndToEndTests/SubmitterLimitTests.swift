@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// An admin limits a submitter on one node, and the other keeps to it.
+/// A submitter's limit that an admin sets on one node is enforced on the other node too.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct SubmitterLimitTests {
     @Test func `limits hold tasks back, refuse submissions, and outlast a restart`() async throws {

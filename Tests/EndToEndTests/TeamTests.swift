@@ -6,10 +6,10 @@ import Testing
 /// Two Unix users share a cluster of real daemons through the user socket.
 @Suite(.needsCore, .timeLimit(.minutes(30)), .skipped(for: TestUser.obstacle))
 struct TeamTests {
-    /// A user without a name, whom the nodes know by number.
+    /// A Unix user that has a UID but no name.
     private struct Member {
         let id = UInt32.random(in: 300_000_000..<400_000_000)
-        /// The arguments of `setpriv` for its groups.
+        /// The `setpriv` arguments that set the user's groups.
         let groups: [String]
         let socket: String
 
@@ -106,7 +106,7 @@ struct TeamTests {
         #expect(try await alice.output("client status \(done)_1 -o json").contains("sha256:"))
         let seen = try await bob.output("client status \(done)_1 -o json; client list -o json")
         #expect(seen.contains(running) && !seen.contains("sha256:"))
-        // A name means one's own task, although the other's is newer.
+        // A name refers to the caller's own task, even if another user's task is newer.
         try await bob.output("client run --name job true")
         #expect(try await alice.output("client logs job") == "up")
         try await alice.output("client cancel \(running)")
@@ -148,7 +148,7 @@ struct TeamTests {
         for flag in ["--user root", "--cap-add CHOWN", "--userns"] {
             try await bob.expectRefusal("\(run) \(flag) true", "remove \(flag.prefix(6))")
         }
-        // The daemon and the runtime are root, and must not lead the task past a closed directory.
+        // The daemon and the runtime are root, but must not let the task bypass directory modes.
         for flag in [
             "-v \(shared)/alice/open:/a", "--workdir /data/alice/open", "--rootfs \(shared)/alice",
             "-v \(shared)/tree:/data/alice/new",

@@ -13,10 +13,10 @@ struct TestCluster: Sendable {
     /// The options of a test that waits for a lost node, or for longer than a lease.
     static let shortLease = ["--profile", "local"]
 
-    /// Runs `body` on a fresh cluster of `count` nodes, then removes all of it.
+    /// Runs `body` on a fresh cluster of `count` nodes, then removes it.
     ///
-    /// The nodes listen at `addresses`, or at those of the network, or at some drawn from the loopback range.
-    /// `ownOptions` are those of single nodes, by index. `entrance` stands before each daemon's command.
+    /// The nodes listen at `addresses`, else in `network`, else at random loopback addresses.
+    /// `ownOptions` has per-node options, by index. `entrance` prefixes each daemon's command.
     static func run(
         of count: Int, options: [String] = [], ownOptions: [Int: [String]] = [:],
         network: TestNetwork? = nil, entrance: [String] = [],
@@ -98,7 +98,7 @@ struct TestCluster: Sendable {
     private func remove(keeping logs: KeptLogs, _ cleanUp: () -> Void) async throws {
         for node in nodes { await node.stop() }
         logs.copy(from: folder)
-        // In a task of its own, so that a test that ran out of time leaves no containers behind.
+        // Purge in a new `Task`, so that a test that timed out leaves no containers behind.
         for node in nodes { try await Task { try await node.purge() }.value }
         cleanUp()
         let groups = nodes.map { node in
@@ -115,7 +115,7 @@ struct TestCluster: Sendable {
 
 /// Draws addresses of the loopback range that no other test uses at the same time.
 enum LoopbackAddresses {
-    /// Where the ports come from: below those that the system gives to connections.
+    /// The port range, which lies below the kernel's ephemeral ports.
     static let ports = 20_000...30_000
 
     static func draw(_ count: Int) -> [String] {
@@ -124,9 +124,9 @@ enum LoopbackAddresses {
     }
 }
 
-/// What a test forgot: processes and mounts that mention its folder.
+/// Finds processes and mounts that a test left behind, by the test's folder name.
 enum Leftovers {
-    /// `names` are those of the nodes' control groups.
+    /// Lists the leftovers of `folder`; `names` are the nodes' cgroup names.
     static func find(mentioning folder: String, groups names: Set<String>) -> [String] {
         let manager = FileManager.default
         var found: [String] = []
@@ -151,7 +151,7 @@ enum Leftovers {
     }
 }
 
-/// What the tests read of `client nodes -o json`.
+/// The fields of `client nodes -o json` that the tests read.
 struct NodeLine: Decodable {
     let name: String
     let state: String
@@ -160,7 +160,7 @@ struct NodeLine: Decodable {
     let address: String
 }
 
-/// What the tests read of `client list -o json`.
+/// The fields of `client list -o json` that the tests read.
 struct TaskLine: Decodable {
     let id: String
     let state: String

@@ -3,7 +3,7 @@ import TestSupport
 
 /// Network namespaces, one per node, joined by a bridge in a namespace of its own.
 ///
-/// Nothing of it touches the machine's own network; it is removed when the test ends.
+/// The machine's own network is untouched. The namespaces are removed when the test ends.
 struct TestNetwork: Sendable {
     private let prefix: String
     private let count: Int
@@ -40,17 +40,15 @@ struct TestNetwork: Sendable {
         }
     }
 
-    /// Takes a node's cable out.
     func cut(_ index: Int) async throws {
         try await ip("-n", hub, "link", "set", port(index), "down")
     }
 
-    /// Puts it back.
     func mend(_ index: Int) async throws {
         try await ip("-n", hub, "link", "set", port(index), "up")
     }
 
-    /// Gives a node's machine a second network: its default route leads there, and no other node is there.
+    /// Adds a second network to a node, with its default route and no other nodes.
     func addUplink(to index: Int) async throws {
         let space = space(of: index)
         let port = "up\(index + 1)"
@@ -63,28 +61,25 @@ struct TestNetwork: Sendable {
         try await ip("-n", space, "route", "add", "default", "via", "10.98.0.254")
     }
 
-    /// Takes the default route away.
     func removeDefaultRoute(of index: Int) async throws {
         try await ip("-n", space(of: index), "route", "delete", "default")
     }
 
-    /// Takes away a machine's address in the cluster's network, or gives it back.
+    /// Removes or restores a node's address in the cluster's network.
     func setAddress(of index: Int, isThere: Bool) async throws {
         try await ip(
             "-n", space(of: index), "addr", isThere ? "add" : "delete", "\(host(of: index))/24",
             "dev", "eth")
     }
 
-    /// Removes all namespaces, and with them what is in them.
     func remove() async {
         for index in 0..<count { try? await ip("netns", "delete", space(of: index)) }
         try? await ip("netns", "delete", hub)
     }
 
-    /// Where a node is heard.
     func address(of index: Int) -> String { "\(host(of: index)):7946" }
 
-    /// What stands before a command that runs in a node's namespace.
+    /// The command prefix that enters a node's namespace.
     func entrance(to index: Int) -> [String] {
         let entrance = ["/usr/bin/nsenter", "--net=/run/netns/\(space(of: index))"]
         guard let hidden else { return entrance }

@@ -10,9 +10,9 @@ actor TestNode {
     nonisolated let address: String
     nonisolated let dataDirectory: URL
     private let options: [String]
-    /// What stands before the daemon's own command.
+    /// The prefix of the daemon's command line.
     private let entrance: [String]
-    /// Who runs the daemon when it is not root; stands before all commands of the node.
+    /// The unprivileged user who runs all of the node's commands; `nil` for root.
     nonisolated let user: TestUser?
     /// `KEY=VALUE` for the daemon's environment.
     private var variables: [String] = []
@@ -80,7 +80,7 @@ actor TestNode {
             process = (id, run)
             return
         }
-        // The test was canceled while the daemon started: nothing of it may stay.
+        // The test was canceled while the daemon started, so leave no process behind.
         run.cancel()
         _ = try? await run.value
         throw CancellationError()
@@ -99,7 +99,6 @@ actor TestNode {
         await end(with: signal)
     }
 
-    /// The daemon's process; `nil` when it does not run.
     var processID: pid_t? { process?.id }
 
     /// How many descriptors the daemon has open.
@@ -124,7 +123,7 @@ actor TestNode {
     private func end(with signal: Int32) async -> Int32? {
         guard let process else { return nil }
         Glibc.kill(process.id, signal)
-        // A daemon that a failed test left standing still hears nothing else.
+        // A daemon that a failed test left stopped needs SIGCONT to handle the signal.
         Glibc.kill(process.id, SIGCONT)
         let code = await TestNode.exitCode(of: process.run)
         self.process = nil
@@ -152,7 +151,7 @@ actor TestNode {
         try await client(arguments)
     }
 
-    /// Where this node's client finds it, and no credentials of whoever runs the tests.
+    /// Variables that point the client at this node, and hide the tester's registry credentials.
     nonisolated var environment: [String: String] {
         [
             "MAGPIE_NODE": "unix:\(dataDirectory.path)/api.sock",

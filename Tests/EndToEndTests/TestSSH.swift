@@ -3,13 +3,13 @@ import Glibc
 import TestSupport
 import Testing
 
-/// Two nodes, each behind a real `sshd` on loopback, and a laptop whose ssh knows them as `one` and `two`.
+/// Two nodes behind real `sshd`s on loopback, and a laptop that knows them as `one` and `two`.
 ///
-/// The servers allow one session and no forwarding. Their user `alice` has tcsh and a login script that
-/// prints; she exists only in their mount namespaces. `bare` is a user without Magpie.
+/// The servers allow one session and no forwarding. Their user `alice` (tcsh, a login script that
+/// prints) exists only in their mount namespaces. `bare` is a user without Magpie.
 ///
-/// `one-far` and `two-far` are behind the jump host `gate`, which wants a password; `one-piped` too, through
-/// a `ProxyCommand` that says nothing. Each server logs to `$LAB/NAME.log`.
+/// `one-far` and `two-far` are behind the jump host `gate`, which needs a password. So is
+/// `one-piped`, through a silent `ProxyCommand`. Each server logs to `$LAB/NAME.log`.
 struct TestSSH: Sendable {
     let cluster: TestCluster
     let password = UUID().uuidString
@@ -51,7 +51,7 @@ struct TestSSH: Sendable {
 
     /// The command that runs a script on the laptop.
     ///
-    /// `await COMMAND` repeats that until it succeeds.
+    /// In the script, `await COMMAND` retries until it succeeds.
     func words(_ script: String) -> [String] {
         [
             "/usr/bin/env", "-i", "-C", "\(folder)/laptop", "HOME=\(folder)/laptop",
@@ -78,7 +78,7 @@ struct TestSSH: Sendable {
         return result.output.trimmingCharacters(in: .newlines)
     }
 
-    /// How many lines of a server's log have these words.
+    /// How many lines of a server's log contain `words`.
     func count(_ words: String, at host: String) throws -> Int {
         try String(contentsOfFile: "\(folder)/\(host).log", encoding: .utf8).ranges(of: words).count
     }

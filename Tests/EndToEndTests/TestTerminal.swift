@@ -5,7 +5,7 @@ import Synchronization
 import SystemPackage
 import TestSupport
 
-/// A terminal at which a test sits, with a program in its foreground.
+/// A pseudo-terminal that a test controls, with a program in its foreground.
 final class TestTerminal: Sendable {
     private let far: FileDescriptor
     private let shown = Mutex<[UInt8]>([])
@@ -38,7 +38,6 @@ final class TestTerminal: Sendable {
         }
     }
 
-    /// All that was shown so far.
     var screen: String {
         shown.withLock { shown in
             var part = [UInt8](repeating: 0, count: 4_096)
@@ -49,7 +48,7 @@ final class TestTerminal: Sendable {
         }
     }
 
-    /// Waits for a whole line with these words, and returns it from there on.
+    /// Waits for a complete line that contains `words`, and returns it from `words` on.
     func line(from words: String) async throws -> String {
         var rest: Substring = ""
         try await eventually("the terminal shows \(words)") {

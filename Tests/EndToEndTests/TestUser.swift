@@ -3,27 +3,27 @@ import Glibc
 import SystemPackage
 import TestSupport
 
-/// Somebody who is not root, made for one test: the machine never hears of him.
+/// An unprivileged user for one test, who is never added to the machine.
 ///
-/// What `/etc` says of him is seen in a mount namespace that ends with his programs.
+/// The user's `/etc` entries exist only in a mount namespace that ends with its programs.
 struct TestUser: Sendable {
-    /// What of the machine is his.
+    /// Which IDs the user has.
     enum Kind: CaseIterable, Sendable {
-        /// His own number, which has no name.
+        /// Only a UID, without a name.
         case alone
-        /// A name, and users and groups of `/etc/subuid` and `/etc/subgid`.
+        /// A name, and subordinate IDs in `/etc/subuid` and `/etc/subgid`.
         case withOthers
     }
 
     let kind: Kind
     let id: UInt32
     let home: URL
-    /// What stands before a command that he runs.
+    /// The command prefix that runs a program as this user.
     let entrance: [String]
-    /// The first of the other users and groups that are his.
+    /// The user's first subordinate UID and GID.
     private let first: UInt32
 
-    /// Why nobody can be made here who may make containers; `nil` when somebody can.
+    /// Why this machine cannot run rootless containers; `nil` if it can.
     static let obstacle: String? = {
         if let obstacle = Prerequisites.containerObstacle { return obstacle }
         for program in ["setpriv", "unshare", "newuidmap"]
@@ -48,7 +48,7 @@ struct TestUser: Sendable {
 
     static let canBeMade = obstacle == nil
 
-    /// A directory above, or the path itself, that only its owner may pass.
+    /// The path or an ancestor of it that only its owner may traverse, if any.
     private static func closed(to path: URL) -> String? {
         var path = path
         while path.path != "/" {
@@ -92,12 +92,12 @@ struct TestUser: Sendable {
         ]
     }
 
-    /// The list of the other users that are his.
+    /// The file that lists the user's subordinate IDs.
     var subordinates: URL {
         home.deletingLastPathComponent().appendingPathComponent("etc/subuid")
     }
 
-    /// What stands before a command that he runs as root of a namespace of users that are his.
+    /// The command prefix that runs a program as root in this user's own user namespace.
     var namespaceEntrance: [String] {
         let own = "0 \(id) 1"
         let launcher = Program.path("magpie-launch").string
@@ -110,7 +110,6 @@ struct TestUser: Sendable {
             + ["--own-users", all, all, "--"]
     }
 
-    /// Gives a folder to the user, with what is in it.
     func own(_ folder: URL) throws {
         try FileManager.default.createDirectory(at: home, withIntermediateDirectories: true)
         for path in [folder, home, folder.appendingPathComponent("shared")] {

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// `Scripts/trial`, in a copy of the scripts that has only made-up trials.
+/// `Scripts/trial`, in a copy of the scripts that has only fake trials.
 @Suite(.sharesCore, .needs("pkill"), .timeLimit(.minutes(30))) struct TrialScriptTests {
     @Test func `all trials run, and the table says how each has ended`() async throws {
         let result = try await run(

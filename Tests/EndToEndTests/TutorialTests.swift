@@ -24,8 +24,8 @@ import Testing
 
     /// Types the steps into one shell.
     ///
-    /// The shell has a network of its own, so the page's fixed ports are free and no registry is in
-    /// reach. The time limit only bounds a failing test.
+    /// The shell has its own network namespace, so the page's fixed ports are free and no registry
+    /// is reachable. The time limit only bounds a failing test.
     private func play(_ steps: [ConsoleStep]) async throws -> ProgramResult {
         var result: ProgramResult?
         let logs = try KeptLogs.begin()
@@ -47,7 +47,7 @@ import Testing
         return try #require(result)
     }
 
-    /// Takes three arguments for each step: the command, the pattern, and the seconds to retry for.
+    /// A script that takes three arguments per step: command, pattern, and seconds to retry for.
     private static let player = #"""
         clean_up() {
             kill $(jobs -pr) 2>/dev/null

@@ -26,8 +26,7 @@ struct WaitReasonTests {
             """)
     }
 
-    @Test func `the three commands agree, also when the founder of two nodes is lost`() async throws
-    {
+    @Test func `the commands agree, also when the bootstrap node of two is lost`() async throws {
         try await TestCluster.run(
             of: 2, options: TestCluster.shortLease,
             ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "1"]]

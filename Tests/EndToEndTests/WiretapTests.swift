@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Somebody listens on the wire between real daemons.
+/// Captures the datagrams between real daemons, to check their encryption.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WiretapTests {
-    @Test func `no datagram between daemons tells what a task's command is`() async throws {
+    @Test func `no datagram between daemons reveals a task's command`() async throws {
         let tap = try DatagramTap()
         let marker = "hunter\(UInt64.random(in: .min ... .max))"
         do {
@@ -32,7 +32,7 @@ struct WiretapTests {
                 }
             }
         }
-        // What is said openly is heard.
+        // Control: the tap does capture a plaintext datagram.
         let open = try #require(DatagramTap.say(marker))
         try await eventually("the tap hears") {
             tap.datagrams.contains { $0.target == open && $0.contains(marker) }
@@ -41,7 +41,7 @@ struct WiretapTests {
         #expect(between.count > 50, "the cluster was not heard")
         #expect(Set(between.map(\.target)) == addresses)
         #expect(!between.contains { $0.contains(marker) })
-        // Nor the names of nodes, which they tell each other all the time.
+        // Node names, which the daemons exchange all the time, are encrypted too.
         #expect(!between.contains { $0.contains("node1") || $0.contains("node2") })
     }
 }

@@ -17,7 +17,7 @@ import Testing
     private let files = FileCluster.tree(1)
 
     @Test(arguments: [false, true])
-    func `the holder's row may come after another node's close`(isArray: Bool) throws {
+    func `the holder's row may arrive after another node's close`(isArray: Bool) throws {
         let cluster = try FileCluster(3, isReadable: true)
         cluster.submit(1, isArray ? FileCluster.array(1, on: 2) : FileCluster.spec(on: 2))
         cluster.run(for: .seconds(2))
@@ -38,7 +38,7 @@ import Testing
         for index in 0..<3 { #expect(try shown(at: index)?.outputs.files == files) }
     }
 
-    /// The node that closes the member may not have heard of its attempt.
+    /// The node that closes the array member may not have received its attempt yet.
     @Test func `a member that is canceled alone keeps the files of its last attempt`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var spec = FileCluster.array(1, on: 0)

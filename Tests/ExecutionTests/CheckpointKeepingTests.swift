@@ -15,7 +15,7 @@ import Testing
 
 extension CheckpointRegister: Lattice {}
 
-/// Which checkpoints stay, who else gets them, and which tasks may have any.
+/// Which checkpoints are kept, which other tasks get them, and which settings are accepted.
 @Suite struct CheckpointKeepingTests {
     private let task = FileCluster.task(1)
     private let tree = FileCluster.tree
@@ -31,7 +31,7 @@ extension CheckpointRegister: Lattice {}
 
     // MARK: The record's field
 
-    @Test func `the field obeys the laws, and is read as it was written`() throws {
+    @Test func `the checkpoint field obeys the lattice laws, and round-trips`() throws {
         let laws = LatticeLaws<CheckpointRegister, CheckpointRegister>(hasDeltas: true) { random in
             let drawn = Self.checkpoint(
                 .random(in: 1...2, using: &random), attempt: .random(in: 1...2, using: &random),
@@ -67,7 +67,7 @@ extension CheckpointRegister: Lattice {}
 
     // MARK: Trees
 
-    @Test func `two checkpoints stay while a task is open, even in a full store, and after it`()
+    @Test func `the newest two checkpoints are kept in a full store, and after the task ends`()
         throws
     {
         let cluster = try FileCluster(2)
@@ -137,7 +137,7 @@ extension CheckpointRegister: Lattice {}
         let cluster = try FileCluster(2)
         var spec = FileCluster.checkpointing(on: 1)
         spec.restart = .onFailure(restartsMax: 2)
-        // Its token means nothing in the new task.
+        // The inherited checkpoint's fencing token means nothing in the new task.
         spec.checkpoint?.start = Self.checkpoint(1, attempt: 1_000_000)
         cluster.put(tree(1), on: 0)
         let first = try cluster.launch(spec, as: task)
@@ -177,7 +177,7 @@ extension CheckpointRegister: Lattice {}
             (["a", "b", "a/c"], "", ["a", "b"], true), (["a", "b"], "b/step", ["b"], false),
             (["a", "."], "", ["."], false), (["."], "a", ["."], false),
         ] as [([String], String, [String], Bool)])
-    func `a child takes every folder of the checkpoint that its path has`(
+    func `a child gets every checkpoint folder within its upload path`(
         folders: [String], path: String, taken: [String], takesOutputs: Bool
     ) throws {
         let cluster = try FileCluster(2)
@@ -286,7 +286,7 @@ extension CheckpointRegister: Lattice {}
         #expect(refusal { $0.array = array }.contains("--chunk"))
     }
 
-    @Test func `checkpoints are refused beside a node of the last release, which can't join later`()
+    @Test func `checkpoints and nodes of the previous release exclude each other`()
         throws
     {
         let mixed = try FileCluster(1)

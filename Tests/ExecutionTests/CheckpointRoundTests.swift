@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The checkpoint of a task on several nodes is one round's merge of all ranks' folders.
+/// The checkpoint of a multi-node task is the merge of all ranks' folders from one round.
 @Suite struct CheckpointRoundTests {
     private typealias Attempt = FileCluster.Attempt
 
@@ -28,7 +28,7 @@ import Testing
         return (cluster, try cluster.ranks(2, of: 1))
     }
 
-    /// Waits until a rank's last request is for this step, and answers it; returns the parts of a merge.
+    /// Waits for a rank to request `step`, and answers; returns the parts if the step is a merge.
     @discardableResult
     private func answer(
         _ step: String, of rank: Attempt, in cluster: FileCluster, _ result: CheckpointResult
@@ -73,7 +73,7 @@ import Testing
         #expect(warning == CheckpointFailure(.noSpace, detail: "rank 1 on node\(ranks[1].node)"))
     }
 
-    @Test func `a rank that has ended gives its final folder`() throws {
+    @Test func `a rank that has ended contributes its final folder`() throws {
         let (cluster, ranks) = try running()
         try exit(ranks[1], in: cluster, leaving: 2)
         try answer("read", of: ranks[0], in: cluster, .stored(tree(1)))
@@ -99,7 +99,7 @@ import Testing
         _ = cluster.reply(0, .drain(node, .start(deadline: .zero)))
         cluster.pass(5) { cluster.wasStopped(ranks[1]) }
         try exit(ranks[1], in: cluster, leaving: 2)
-        // The part's one copy goes where it is needed.
+        // The part's only copy is sent to the node that needs it.
         #expect(Set(cluster.holders(of: tree(2))) == Set(ranks.map(\.node)))
         #expect(cluster.wasStopped(ranks[0]))
         cluster.tell(ranks[0].node, .container(ranks[0].id, .exited(ExitStatus(code: 0))))
@@ -111,7 +111,7 @@ import Testing
             try cluster.ranks(2, of: 1, attempt: 2).map(cluster.restored) == [tree(9), tree(9)])
     }
 
-    @Test func `a lost rank voids the round, and what is left is set aside`() throws {
+    @Test func `a lost rank aborts the round, and the remaining parts are set aside`() throws {
         let (cluster, ranks) = try running()
         try answer("read", of: ranks[1], in: cluster, .stored(tree(2)))
         cluster.stop(ranks[1].node)
@@ -178,7 +178,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `an ended task says if a rank has left files and no part`(hasPart: Bool) throws {
+    func `an ended task reports a rank with files but no part`(hasPart: Bool) throws {
         let (cluster, ranks) = try running(every: .seconds(600))
         let result: CheckpointResult = hasPart ? .stored(tree(2)) : .unchanged
         cluster.tell(ranks[1].node, .container(ranks[1].id, .exited(ExitStatus(code: 0))))
@@ -194,7 +194,7 @@ import Testing
         #expect(status.checkpointRemark?.cause == (hasPart ? nil : .rankZeroOnly))
     }
 
-    @Test func `release 0.3.0, which keeps the larger bytes, agrees with every join`() throws {
+    @Test func `release 0.3.0, which keeps the larger encoding, agrees with every join`() throws {
         var random = SeededGenerator(seed: 7)
         func draw() -> CheckpointExtras {
             let token = FencingToken(

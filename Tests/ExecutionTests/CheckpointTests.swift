@@ -51,7 +51,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a desk is stored every ten seconds, whatever its interval`(hasLiveSync: Bool) throws {
+    func `live sync stores every ten seconds, whatever the interval`(hasLiveSync: Bool) throws {
         let (cluster, attempt, _) = try running {
             $0.checkpoint?.interval = CheckpointSpec.intervalDefault
             $0.checkpoint?.hasLiveSync = hasLiveSync
@@ -88,7 +88,7 @@ import Testing
 
     /// With a warning, clients take each rank's stale folder in place of the merged one.
     @Test(arguments: [true, false])
-    func `a complete task has a warning only if its final try has failed`(fails: Bool) throws {
+    func `a complete task has a warning only if its final checkpoint failed`(fails: Bool) throws {
         let (cluster, attempt, other) = try running()
         try cluster.save(1, in: attempt)
         let busy = CheckpointFailure(.busy)
@@ -99,7 +99,7 @@ import Testing
         #expect(status.state == .complete && status.checkpointWarning == (fails ? busy : nil))
     }
 
-    @Test func `a store that does not answer is asked once, and holds up no end for ever`() throws {
+    @Test func `a hung store is asked once, and cannot block a task's end`() throws {
         let (cluster, attempt, other) = try running()
         cluster.run(for: FileCluster.timing.storeWait + FileCluster.checkpointInterval * 4)
         #expect(cluster.checkpointRequests(of: attempt).count == 1)
@@ -114,7 +114,7 @@ import Testing
     @Test func `a lost node's row is overwritten, and its checkpoint and start stay`() throws {
         let (cluster, attempt, _) = try running()
         try cluster.save(1, 2, in: attempt)
-        // With nowhere to go, the leader writes the attempt off.
+        // With no node to take the task, the leader marks the attempt as lost.
         let others = (0..<3).filter { $0 != attempt.node }
         for other in others { cluster.drain(other, via: other) }
         cluster.stop(attempt.node)
@@ -164,7 +164,7 @@ import Testing
     }
 
     @Test(arguments: [nil, NodeMutation.skipsCheckpointInquiry])
-    func `a successor asks the members when the release overtakes the table`(
+    func `the next attempt queries the members if the release arrives before the table`(
         mutation: NodeMutation?
     )
         throws
@@ -172,7 +172,7 @@ import Testing
         let (cluster, attempt, _) = try running(mutation: mutation) {
             $0.restart = .onFailure(restartsMax: 1)
         }
-        // The peers hear of the end, but neither of the field nor of the row's checkpoint.
+        // The peers learn that the attempt ended, but get neither record of its checkpoint.
         var row = try #require(try cluster.node(attempt.node) { $0.table.attempt(attempt.id) })
         (row.phase, row.exit) = (.failed, ExitStatus(code: 1))
         cluster.loses = { sender, _, packet in sender == attempt.node && packet.hasPrefix("table") }
@@ -185,8 +185,7 @@ import Testing
         #expect(cluster.restored(in: next) == (mutation == nil ? tree(1) : nil))
     }
 
-    @Test func `a silent member holds up a start only for a while, and a cancel not at all`() throws
-    {
+    @Test func `a silent member delays a start only briefly, and a cancel not at all`() throws {
         for isCanceled in [false, true] {
             let (cluster, attempt, other) = try running()
             var queryCount = 0
@@ -225,7 +224,7 @@ import Testing
         #expect(try cluster.start(of: attempt) == CheckpointStart(time: nil))
     }
 
-    @Test func `a task runs in slices of its timeout, each from the last one's end`() throws {
+    @Test func `a task runs in slices of its timeout, each resuming the last`() throws {
         let (cluster, first, other) = try running {
             ($0.timeout, $0.restart) = (.seconds(1), .onFailure(restartsMax: 2))
         }
@@ -243,7 +242,7 @@ import Testing
         #expect(status.state == .failed && status.checkpoint?.tree == tree(3))
     }
 
-    @Test func `after a kill the last whole checkpoint stands, also one that had no copy yet`()
+    @Test func `after a kill the last whole checkpoint is used, even if it had no copy yet`()
         throws
     {
         let (cluster, attempt, other) = try running { $0.restart = .onFailure(restartsMax: 1) }
@@ -257,7 +256,7 @@ import Testing
         #expect(try cluster.status(task, at: other).checkpointWarning?.cause == .interrupted)
     }
 
-    @Test func `a restarted daemon goes on with the checkpoints of what it adopts`() throws {
+    @Test func `a restarted daemon keeps checkpointing the tasks that it adopts`() throws {
         let (cluster, attempt, other) = try running()
         func restart(finding state: ContainerEvent, _ cause: EndCause? = nil) throws {
             cluster.stop(attempt.node)
@@ -281,7 +280,7 @@ import Testing
     // MARK: Falling back
 
     @Test(arguments: [1, 2])
-    func `after the wait for inputs a task takes the older checkpoint or none, and says so`(
+    func `after the input wait a task falls back to an older checkpoint or none, and says so`(
         lostCount: Int
     ) throws {
         let (cluster, attempt, other) = try running { $0.restart = .onFailure(restartsMax: 1) }

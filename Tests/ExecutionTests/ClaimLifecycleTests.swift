@@ -14,7 +14,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The life of a claim on one node: what its lease allows, and what is told of it.
+/// A claim's lifecycle on one node: what its lease allows, and what is reported about it.
 @Suite struct ClaimLifecycleTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
 
@@ -27,7 +27,7 @@ import Testing
         return spec
     }
 
-    @Test func `a claim is granted, made, started and closed`() throws {
+    @Test func `a task is claimed, created, started and closed`() throws {
         var rig = try NodeRig()
         let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
         let id = try #require(made)
@@ -41,9 +41,9 @@ import Testing
         #expect(rig.node.task(ClaimLifecycleTests.task)?.isUnconfirmed == false)
     }
 
-    /// The disk is full when the program ends; then the daemon goes on, or another one starts.
+    /// The disk is full when the program exits; then the daemon continues or restarts.
     @Test(arguments: [false, true])
-    func `what tells how a program ended stays until the disk knows it`(restarts: Bool) throws {
+    func `an exited container is kept until its result is on disk`(restarts: Bool) throws {
         var rig = try NodeRig()
         let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
         let id = try #require(made)
@@ -106,7 +106,7 @@ import Testing
         }
     }
 
-    /// Its node reports the end and is lost; a client reads that, and cancels what it leaves behind.
+    /// The holder reports the task's end and is lost; a client reads that, and then cancels.
     @Test func `a reported end stands, though the task is canceled before the lock knows`() throws {
         var rig = try NodeRig()
         var spec = spec(.rerun)
@@ -118,7 +118,7 @@ import Testing
         row.exit = ExitStatus(code: 0)
         rig.hear(row, of: ClaimLifecycleTests.task)
         #expect(rig.node.task(ClaimLifecycleTests.task)?.isUnconfirmed == true)
-        // The second one finds the wish of the first.
+        // The second cancel finds the first one's request already recorded.
         for _ in 1...2 {
             let cancel = rig.ask(.cancel(ClaimLifecycleTests.task))
             guard case .refused(let refusal)? = rig.replies[cancel] else {
@@ -127,14 +127,14 @@ import Testing
             }
             #expect(refusal.code == .conflict && refusal.message.contains("has ended (complete)"))
         }
-        // Whoever does not know that end is not to run the task again.
+        // The cancel is recorded, so a node that missed the task's end does not rerun it.
         #expect(rig.node.task(ClaimLifecycleTests.task)?.isCancelRequested == true)
         rig.run(for: .seconds(30))
         let status = try #require(rig.node.task(ClaimLifecycleTests.task))
         #expect(status.state == .complete && !status.isUnconfirmed)
     }
 
-    @Test func `a cancel that the only disk refuses is answered at once, and carried out`() throws {
+    @Test func `a cancel that the only disk rejects is answered, and carried out`() throws {
         var rig = try NodeRig()
         let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
         let id = try #require(made)
@@ -151,7 +151,7 @@ import Testing
     }
 
     /// Found with `simulate run --faults fulldisk,…`.
-    @Test func `a task whose end the disk refuses to keep can be canceled`() throws {
+    @Test func `a task whose end cannot be written to disk can be canceled`() throws {
         var rig = try NodeRig()
         let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
         let id = try #require(made)
@@ -163,7 +163,7 @@ import Testing
         #expect(rig.wasTold(id, .noteEnd(.canceled)))
     }
 
-    @Test func `a cancel that the own disk refuses is accepted when others know of it`() throws {
+    @Test func `a cancel that the local disk rejects is accepted once peers have it`() throws {
         var pair = try JoiningPair(task: ClaimLifecycleTests.task)
         for _ in 0..<3 {
             pair.answerDisk(failure: nil)
@@ -179,7 +179,7 @@ import Testing
         }
     }
 
-    /// The lock is told by whoever finds that nobody holds it: it needs no room for that.
+    /// Any node that finds the task unclaimed closes it in the lock, which needs no room.
     @Test func `a canceled task of a node that is gone ends while many others wait for room`()
         throws
     {
@@ -206,7 +206,7 @@ import Testing
         #expect(rig.node.task(waiting[0])?.state == .queued)
     }
 
-    @Test func `only output that is gone with its node is passed over for a later attempt's`()
+    @Test func `only a log that was lost with its node is skipped for a later attempt's`()
         throws
     {
         var rig = try NodeRig()
@@ -224,10 +224,10 @@ import Testing
         #expect(next == [tokens[2], nil, nil])
     }
 
-    /// Check, pause, start: the machine sleeps while the container is made, and the first thing
-    /// that it sees on waking is that it is ready.
+    /// The machine is suspended while the container is created, and the first event after it wakes
+    /// is `created`.
     @Test(arguments: [PartitionPolicy.rerun, .wait])
-    func `what is ready after its lease is not started, and runs later`(
+    func `a container created after the lease ended is not started, and its task reruns`(
         onPartition: PartitionPolicy
     ) throws {
         var rig = try NodeRig()
@@ -242,7 +242,7 @@ import Testing
         for _ in 0..<600 where rig.creates(of: ClaimLifecycleTests.task).count < 2 {
             rig.run(for: .milliseconds(100))
         }
-        // It has not failed: nothing has run.
+        // The task has not failed, since its program never ran.
         #expect(rig.node.task(ClaimLifecycleTests.task)?.state == .claimed)
         let again = try #require(rig.creates(of: ClaimLifecycleTests.task).last)
         #expect(again.token > id.token)
@@ -250,7 +250,7 @@ import Testing
         #expect(rig.wasTold(again, .start))
     }
 
-    @Test func `a node that does not look at its lease again starts what it must not`() throws {
+    @Test func `without the second lease check a container starts too late`() throws {
         var rig = try NodeRig(mutation: .startsUnchecked)
         let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
         let id = try #require(made)
@@ -259,10 +259,10 @@ import Testing
         #expect(rig.wasTold(id, .start))
     }
 
-    /// Found with `simulate run --faults all --seed 122`: the session outlived the daemon, and under
-    /// it the lock granted the same token for another run.
-    @Test func `a claim that the disk forgot is not taken up again under its token`() throws {
-        // Some time between submission and claim.
+    /// Found with `simulate run --faults all --seed 122`: the session outlived the daemon, and the
+    /// lock granted it the same token for another run.
+    @Test func `a claim that the disk lost is not run again under the same token`() throws {
+        // This policy leaves some time between submission and claim.
         var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
         rig.run(for: .seconds(2))
         _ = rig.ask(.submit(spec(.rerun), id: ClaimLifecycleTests.task, ack: .copies(1)))
@@ -279,7 +279,7 @@ import Testing
         try rig.restart(finding: [AdoptedContainer(id: id, state: .started)])
         #expect(rig.wasTold(id, .kill))
         rig.run(for: .seconds(3))
-        // Its old program is still being ended.
+        // The task's old container is still being killed.
         #expect(rig.creates(of: ClaimLifecycleTests.task).isEmpty)
         rig.step(.container(id, .exited(ExitStatus(code: 137))))
         for _ in 0..<600 where rig.creates(of: ClaimLifecycleTests.task).isEmpty {
@@ -289,9 +289,9 @@ import Testing
         #expect(again.token > id.token)
     }
 
-    /// A node that leaves tells of it at once, and the lock hears of it a moment later.
-    @Test func `a task that is given back is taken soon by whoever asked too early`() throws {
-        // Some time between submission and claim.
+    /// A leaving node reports the release in the table at once, and to the lock a moment later.
+    @Test func `a released task is soon claimed by a node that asked too early`() throws {
+        // This policy leaves some time between submission and claim.
         var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
         rig.run(for: .seconds(2))
         _ = rig.ask(.submit(spec(.rerun), id: ClaimLifecycleTests.task, ack: .copies(1)))
@@ -311,7 +311,7 @@ import Testing
         #expect(rig.creates(of: ClaimLifecycleTests.task).count == 1)
     }
 
-    @Test func `a lease that ends kills what hangs on it, and spares what waits`() throws {
+    @Test func `a lease's end kills rerun tasks, and spares wait tasks`() throws {
         for onPartition in [PartitionPolicy.rerun, .wait] {
             var rig = try NodeRig()
             let made = rig.submit(spec(onPartition), id: ClaimLifecycleTests.task)
@@ -324,9 +324,9 @@ import Testing
         }
     }
 
-    // MARK: Containers that are never finished
+    // MARK: Containers whose creation hangs
 
-    /// Its volume hangs, say; the task wants all that the node has.
+    /// Submits a task that fills the node and whose creation hangs, as on a stuck volume.
     private func hang(in rig: inout NodeRig) throws -> ContainerID {
         var spec = spec(.rerun)
         spec.resources = rig.node.configuration.capacity
@@ -334,8 +334,7 @@ import Testing
         return try #require(made)
     }
 
-    @Test(.slow) func `a container that is never made does not keep its task, but its room`() throws
-    {
+    @Test(.slow) func `a hung creation releases its task, but keeps its room`() throws {
         var rig = try NodeRig()
         let id = try hang(in: &rig)
         rig.run(for: ContainerSupervisor.creationTimeMax - .seconds(1))
@@ -345,7 +344,7 @@ import Testing
         #expect(status.state == .queued)
         #expect(status.reason.contains("not created within"), "\(status.reason)")
         #expect(rig.creates(of: ClaimLifecycleTests.task) == [id])
-        // It is made in the end.
+        // The creation finally completes.
         rig.step(.container(id, .created))
         #expect(!rig.wasTold(id, .start) && rig.wasTold(id, .kill))
         rig.step(.container(id, .exited(ExitStatus(code: 137))))
@@ -357,7 +356,7 @@ import Testing
         #expect(rig.wasTold(again, .start))
     }
 
-    @Test func `a task is canceled though its container is never made`() throws {
+    @Test func `a task is canceled though its container's creation hangs`() throws {
         var rig = try NodeRig()
         let id = try hang(in: &rig)
         _ = rig.ask(.cancel(ClaimLifecycleTests.task))
@@ -370,7 +369,7 @@ import Testing
         #expect(!rig.wasTold(id, .start) && rig.wasTold(id, .kill))
     }
 
-    @Test func `a node leaves though a container is never made`() throws {
+    @Test func `a node leaves though a container's creation hangs`() throws {
         var rig = try NodeRig()
         _ = try hang(in: &rig)
         let request = rig.ask(.leave)
@@ -378,7 +377,7 @@ import Testing
         #expect(hasLeft(rig, by: request))
     }
 
-    @Test func `a node has a lease again though a container is never made`() throws {
+    @Test func `a node regains a lease though a container's creation hangs`() throws {
         var rig = try NodeRig()
         _ = try hang(in: &rig)
         rig.sleep(for: .seconds(30))
@@ -394,7 +393,7 @@ import Testing
     @Test func `a node that is granted a task while it leaves gives it back, and leaves`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))
-        // The lock can't answer before its disk does.
+        // The lock cannot answer until its disk write succeeds.
         rig.refusesWrites = true
         _ = rig.ask(.submit(spec(.wait), id: ClaimLifecycleTests.task, ack: .copies(1)))
         try #require(rig.node.dispatcher.scheduler.stealer.isAsking)
@@ -403,11 +402,11 @@ import Testing
         rig.run(for: .seconds(10))
         #expect(hasLeft(rig, by: request))
         #expect(rig.creates(of: ClaimLifecycleTests.task).isEmpty)
-        // It was held, and is not any more.
+        // The task was claimed, and has been released.
         #expect(rig.node.lock.endedBirths.count == 1)
     }
 
-    @Test func `a node leaves when its lease ends before what hung on it`() throws {
+    @Test func `a node leaves even if its lease ends before its container does`() throws {
         var rig = try NodeRig()
         let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
         let id = try #require(made)
@@ -422,9 +421,9 @@ import Testing
         #expect(hasLeft(rig, by: request))
     }
 
-    /// Found with `simulate run --seed 110984`: the kill hung until the old lease had ended, and the guard
-    /// had been armed for the new one.
-    @Test func `the guard hears of no later lease while something lives that it does not cover`()
+    /// Found with `simulate run --seed 110984`: the kill hung until the old lease had ended, and
+    /// the guard had been armed for the new lease.
+    @Test func `the guard gets no later deadline while a forfeited container is alive`()
         throws
     {
         var rig = try NodeRig()
@@ -433,7 +432,7 @@ import Testing
         rig.step(.container(id, .created))
         rig.step(.container(id, .started))
         let granted = try #require(rig.guardDeadline)
-        // The lock has given the claim away, as after a copy's session; the kill hangs.
+        // The lock has reassigned the claim, as after a duplicate node's session; the kill hangs.
         let next = SessionID(77)
         rig.lockSays(.sessionOpened(next, kept: [], leaseUntil: granted + .seconds(1)))
         #expect(rig.wasTold(id, .kill))
@@ -445,7 +444,7 @@ import Testing
         #expect(rig.guardDeadline == granted + .seconds(3))
     }
 
-    @Test func `what a member signs about the lock is good for that statement and signer alone`()
+    @Test func `a member's lock signature is valid only for that statement and signer`()
         throws
     {
         let rig = try NodeRig()
@@ -472,7 +471,7 @@ import Testing
         #expect(refusal.code == .conflict)
     }
 
-    @Test func `forgetting somebody who is not there is refused`() throws {
+    @Test func `forgetting an unknown node is refused`() throws {
         var rig = try NodeRig()
         let request = rig.ask(.forget(NodeID(Wide128(high: 1, low: 1))))
         guard case .refused(let refusal)? = rig.replies[request] else {

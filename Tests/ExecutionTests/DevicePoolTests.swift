@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a GPU that appears later is advertised, and goes to what waits`(isArray: Bool) throws {
+    func `a GPU that appears later is advertised, and gets a task`(isArray: Bool) throws {
         var rig = try NodeRig()
         var spec = isArray ? TaskSpec.array(of: 3, parallel: 3) : TaskSpec(command: ["train"])
         spec.resources.counts["gpu"] = 1
@@ -106,12 +106,12 @@ import Testing
         #expect(rig.creates(of: Self.task(3)).isEmpty)
     }
 
-    @Test func `a task that a node turns away waits with the cause`() throws {
+    @Test func `a task that a node declines waits, and the cause is recorded`() throws {
         var rig = try NodeRig()
         let made = rig.submit(TaskSpec(command: ["train"]), id: Self.task(1))
         rig.step(.container(try #require(made), .declined("the hook has no driver")))
         #expect(rig.node.startFailure(of: Self.task(1)) == "the hook has no driver")
-        // Other users see this.
+        // Other users can see the wait reason, so it omits the detail.
         let wait = rig.node.waits(at: rig.now).wait(of: Self.task(1))
         #expect(wait?.kind == .backoff && wait?.reason.contains("driver") == false)
     }

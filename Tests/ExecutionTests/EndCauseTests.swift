@@ -12,12 +12,12 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A daemon dies between the signal with which it ends a container and the end: the next one judges
-/// that end as the first one would have.
+/// A daemon dies after signaling a container, but before the container exits; the restarted daemon
+/// must classify the exit in the same way.
 @Suite struct EndCauseTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 11))
 
-    /// A task that does not hang on the lease, so that nothing but the note tells.
+    /// A task that survives the lease's end, so that only the noted cause explains its exit.
     private func spec(_ restart: RestartPolicy = .onNodeLoss) -> TaskSpec {
         var spec = TaskSpec(command: ["true"])
         spec.restart = restart
@@ -34,7 +34,7 @@ import Testing
         return id
     }
 
-    /// Gives the node a reason to end what it runs.
+    /// Makes the node stop its container for this cause.
     private func provoke(_ cause: EndCause, in rig: inout NodeRig) {
         switch cause {
         case .canceled: _ = rig.ask(.cancel(EndCauseTests.task))
@@ -81,13 +81,13 @@ import Testing
         Row(cause: .drained, restart: .never, exit: 143, state: .lost),
         Row(cause: .forfeited, exit: 137, state: nil),
     ])
-    func `an end that a daemon did not live to see is not the program's own`(row: Row) throws {
+    func `an exit that a dead daemon caused is not blamed on the program`(row: Row) throws {
         var rig = try NodeRig()
         var spec = spec(row.restart)
         if row.cause == .timedOut { spec.timeout = .seconds(2) }
         let id = try start(spec, in: &rig)
         provoke(row.cause, in: &rig)
-        // First the note, then the signal.
+        // The cause is noted before the signal is sent.
         #expect(rig.commands.suffix(2).first?.command == .noteEnd(row.cause))
         try rig.restart(finding: [rig.found(id, .exited(ExitStatus(code: row.exit)))])
         guard let state = row.state else { return expectAnotherAttempt(&rig) }
@@ -97,7 +97,7 @@ import Testing
         #expect(status.reason.contains("run time") == (row.cause == .timedOut))
     }
 
-    @Test func `a program that was asked to end is asked again, and killed in the end`() throws {
+    @Test func `a restarted daemon repeats the stop signal, and then kills`() throws {
         var rig = try NodeRig()
         let id = try start(spec(), in: &rig)
         provoke(.handedBack, in: &rig)
@@ -106,14 +106,14 @@ import Testing
         #expect(!rig.wasTold(id, .kill))
         rig.run(for: .seconds(6))
         #expect(rig.wasTold(id, .kill))
-        // It dies once more.
+        // The daemon dies again.
         try rig.restart(finding: [rig.found(id, .exited(ExitStatus(code: 137)))])
         expectAnotherAttempt(&rig)
     }
 
-    /// The lease ended while the container was made, or the daemon died then.
+    /// The lease ended, or the daemon died, while the container was being created.
     @Test(arguments: [false, true])
-    func `what was killed before its start has not failed`(isAdopted: Bool) throws {
+    func `a container killed before its start is not a failure`(isAdopted: Bool) throws {
         var rig = try NodeRig()
         let made = rig.submit(spec(), id: EndCauseTests.task)
         let id = try #require(made)
@@ -140,8 +140,8 @@ import Testing
         expectAnotherAttempt(&rig)
     }
 
-    /// Its disk had forgotten the attempt, and others had not.
-    @Test func `what a daemon did not know and killed has not failed`() throws {
+    /// The node's disk had lost the attempt, but its peers still had it.
+    @Test func `an unknown container that a daemon killed is not a failure`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))
         let before = rig

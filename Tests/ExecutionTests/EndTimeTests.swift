@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// An attempt has ended when its program did, not when its node heard of it.
+/// An attempt's end time is when its program exited, not when its node noticed.
 @Suite struct EndTimeTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 31))
 
@@ -28,22 +28,22 @@ import Testing
     }
 
     struct Found: Sendable, CustomTestStringConvertible {
-        /// When the program ended by what was found of it, counted from its start.
+        /// The exit time that the adopted container records, relative to its start.
         var noted: Duration?
-        /// What is shown, counted likewise.
+        /// The end time that the task's status shows, relative to its start.
         var shown: Duration
         var testDescription: String { "\(noted, default: "unknown")" }
     }
 
-    /// The daemon was away from 2 s after the start until 10 s after it.
+    /// The daemon was down from 2 s until 10 s after the program's start.
     @Test(arguments: [
         Found(noted: .seconds(3), shown: .seconds(3)),
         Found(noted: nil, shown: .seconds(10)),
-        // The clock was set meanwhile.
+        // The wall clock was changed meanwhile.
         Found(noted: .seconds(-3), shown: .zero),
         Found(noted: .seconds(1_000), shown: .seconds(10)),
     ])
-    func `a program that ended while its daemon was away ended then`(row: Found) throws {
+    func `a program that exited while its daemon was down keeps its exit time`(row: Found) throws {
         var rig = try NodeRig()
         let (id, started) = try start(.wait, in: &rig)
         rig.run(for: .seconds(2))
@@ -55,9 +55,9 @@ import Testing
         #expect(ended == started + row.shown)
     }
 
-    /// The node wakes up long after its lease, within which the guard has ended everything.
+    /// The node wakes long after its lease ended, by when the guard had killed everything.
     @Test(arguments: [nil, .seconds(1)] as [Duration?])
-    func `what a frozen node ran has ended with its lease at the latest`(noted: Duration?) throws {
+    func `a frozen node's attempt ends with the lease at the latest`(noted: Duration?) throws {
         var rig = try NodeRig()
         let (id, started) = try start(.rerun, in: &rig)
         let begin = rig.now
@@ -66,12 +66,12 @@ import Testing
         if let noted { rig.step(.container(id, .stopped(at: started + noted))) }
         rig.step(.container(id, .vanished("its guard died")))
         let ended = try #require(rig.node.task(EndTimeTests.task)?.attempts.first?.ended)
-        // Both are cut to whole milliseconds.
+        // Both times are truncated to whole milliseconds.
         #expect(abs((ended - started - (noted ?? lease - begin)).seconds) < 0.002)
     }
 
-    /// It is asked to end, and the clock is set back by a minute before it does.
-    @Test func `a clock that was set back makes no success of a cancel`() throws {
+    /// The task is canceled, and the clock is set back by a minute before it exits.
+    @Test func `setting the clock back does not turn a cancel into a success`() throws {
         var rig = try NodeRig()
         let (id, started) = try start(.wait, in: &rig)
         rig.run(for: .seconds(5))
@@ -86,7 +86,7 @@ import Testing
     }
 
     /// Another node may have run the task since.
-    @Test func `when an attempt ended of which nothing is left nobody knows`() throws {
+    @Test func `an attempt whose container has vanished has no end time`() throws {
         var rig = try NodeRig()
         _ = try start(.wait, in: &rig)
         rig.sleep(for: .seconds(60))

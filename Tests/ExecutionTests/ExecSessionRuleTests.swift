@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Calls at the node whose client makes them.
+/// Exec sessions, at the node that the client is connected to.
 @Suite struct ExecSessionRuleTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
     private static let program = ExecSessionTarget.program(ExecProgram(command: ["ls"]))
@@ -25,7 +25,7 @@ import Testing
         return (rig, id)
     }
 
-    @Test func `a call goes to the task's container, and each has its own key`() throws {
+    @Test func `an exec session goes to the task's container, and has its own key`() throws {
         var (rig, id) = try running()
         let first = rig.ask(.openExecSession(Self.task, Self.program))
         let second = rig.ask(.openExecSession(Self.task, .input))
@@ -53,7 +53,7 @@ import Testing
         #expect(rig.replies[second] == nil)
     }
 
-    @Test func `what does not run can't be called`() throws {
+    @Test func `exec is refused for a task that is not running`() throws {
         var (rig, id) = try running()
         let unknown = rig.ask(.openExecSession(TaskID(Wide128(high: 1, low: 1)), Self.program))
         #expect(rig.refusal(of: unknown)?.code == .notFound)
@@ -65,7 +65,7 @@ import Testing
         #expect(rig.execAnswered.isEmpty)
     }
 
-    @Test func `a command that nobody answers is refused once its time is up`() throws {
+    @Test func `an unanswered command is refused after its timeout`() throws {
         var (rig, id) = try running()
         let execSession = ExecSessionHandle(number: 1, container: id, holder: rig.node.id)
         let open = rig.ask(.openExecSession(Self.task, Self.program))
@@ -75,11 +75,11 @@ import Testing
         #expect(rig.replies[read] == nil)
         rig.run(for: .seconds(10))
         #expect(rig.refusal(of: read)?.code == .unavailable)
-        // Too late for anybody.
+        // A late answer is ignored.
         rig.step(.execAnswered(try #require(rig.execAnswered.last).id, .done))
     }
 
-    @Test func `commands are taken up to their bound, and not one more`() throws {
+    @Test func `pending commands are accepted up to their limit, and no more`() throws {
         var (rig, id) = try running()
         let execSession = ExecSessionHandle(number: 1, container: id, holder: rig.node.id)
         for _ in 0..<TaskQueries.execsMax { _ = rig.ask(.execSession(execSession, .close)) }
@@ -88,7 +88,7 @@ import Testing
         #expect(rig.execAnswered.count == TaskQueries.execsMax)
     }
 
-    @Test func `messages about calls come back from their bytes`() throws {
+    @Test func `exec session messages round-trip`() throws {
         let container = ContainerID(
             task: Self.task, token: FencingToken(generation: 1, index: 2))
         let query = PeerMessage.execQuery(

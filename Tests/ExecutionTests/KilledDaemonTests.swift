@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What a daemon that is killed has not come to is done by the next one, and nothing twice.
+/// A restarted daemon finishes the work of a killed daemon, and does nothing twice.
 @Suite struct KilledDaemonTests {
     private static func task(_ number: UInt64) -> TaskID {
         TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | number))
@@ -38,10 +38,10 @@ import Testing
         return id
     }
 
-    /// The next daemon would take its container for nobody's.
+    /// Otherwise a restarted daemon would treat the container as an orphan.
     @Test(arguments: [false, true])
-    func `a program starts when the disk knows of its attempt`(isRefused: Bool) throws {
-        // Some time between submission and claim.
+    func `a program starts only once its attempt is on disk`(isRefused: Bool) throws {
+        // This policy leaves some time between submission and claim.
         var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
         rig.run(for: .seconds(2))
         _ = rig.ask(.submit(Self.spec(.never), id: Self.task(1), ack: .copies(1)))
@@ -56,7 +56,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a made container that waits for the disk ends when its task is canceled`(isEarly: Bool)
+    func `a created container that waits for the disk is killed on cancel`(isEarly: Bool)
         throws
     {
         var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
@@ -76,7 +76,7 @@ import Testing
         #expect(rig.node.task(Self.task(1))?.state == .canceled)
     }
 
-    @Test func `a container that was made and not started is no attempt`() throws {
+    @Test func `a container that was created but not started is no attempt`() throws {
         var rig = try NodeRig()
         let submitted = rig.submit(Self.spec(.never), id: Self.task(1))
         let id = try #require(submitted)
@@ -87,9 +87,9 @@ import Testing
         #expect(rig.creates(of: Self.task(1)).count == 1)
     }
 
-    /// Its container is gone, and its session: nobody else has heard of the end.
+    /// The container and the session are gone, and no other node knows of the exit.
     @Test(arguments: [RestartPolicy.never, .onNodeLoss], [PartitionPolicy.rerun, .wait])
-    func `an end that was reported stands, though the lock had not heard of it`(
+    func `a reported end stands, though it never reached the lock`(
         restart: RestartPolicy, onPartition: PartitionPolicy
     ) throws {
         var rig = try NodeRig()
@@ -105,9 +105,9 @@ import Testing
         #expect(rig.creates(of: Self.task(1)).isEmpty)
     }
 
-    /// What the guard ends, it kills.
+    /// The guard only uses SIGKILL, which gives exit code 137.
     @Test(arguments: [(Int32(0), true), (3, true), (137, false)])
-    func `a program that ended by itself has done so, however late the daemon is back`(
+    func `a program's own exit counts, however late the daemon is back`(
         code: Int32, isOwnEnd: Bool
     ) throws {
         var rig = try NodeRig()
@@ -119,8 +119,8 @@ import Testing
         #expect(rig.node.task(Self.task(1))?.state.isTerminal == isOwnEnd)
     }
 
-    /// One has ended, and that is told to the lock while the other has not been looked at.
-    @Test func `a lease that ends while a daemon starts costs no task that waits`() throws {
+    /// One task has exited, and is reported to the lock before the other task is adopted.
+    @Test func `a lease that ends while a daemon starts loses no wait task`() throws {
         var rig = try NodeRig()
         let ended = try Self.start(1, Self.spec(.onNodeLoss, .wait), in: &rig)
         let running = try Self.start(2, Self.spec(.onNodeLoss, .wait), in: &rig)

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A program's exit fixes its result, and its marks are recorded only where every member keeps them.
+/// A program's exit decides its result; output marks are recorded only if all members support them.
 @Suite struct LeftoverTests {
     @Test(arguments: [true, false])
     func `a timeout that ends only the wait for leftovers fails nothing`(hadExited: Bool) throws {

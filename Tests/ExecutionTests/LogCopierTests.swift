@@ -33,7 +33,7 @@ import Testing
             next: LogCursor(segment: 0, offset: end), isEnd: isEnd)
     }
 
-    @Test func `a log is read, sent, and read on from where everybody is`() {
+    @Test func `a log is read, sent, and then read on from the acknowledged offset`() {
         var copier = LogCopier(at: start)
         let id = container(1)
         let step1 = copier.add(id, at: start)
@@ -62,7 +62,7 @@ import Testing
         #expect(copier.count == 0)
     }
 
-    @Test func `who has not answered is sent it again, and a new one gets all`() throws {
+    @Test func `a peer that has not answered gets a resend, and a new peer gets all`() throws {
         var copier = LogCopier(at: start)
         let id = container(1)
         _ = copier.add(id, at: start)
@@ -75,7 +75,7 @@ import Testing
         #expect(step10 == .read(.newest(after: .beginning)))
     }
 
-    @Test func `an answer that was not asked for changes nothing`() {
+    @Test func `an unsolicited answer changes nothing`() {
         var copier = LogCopier(at: start)
         let id = container(1)
         _ = copier.add(id, at: start)
@@ -92,7 +92,7 @@ import Testing
         #expect(copier.answersDue(id) != nil)
     }
 
-    /// Nobody is there for a log, until it is given up.
+    /// Offers a log with no peer to copy it to, until the copier gives up.
     private func giveUp(_ id: ContainerID, in copier: inout LogCopier) {
         _ = copier.add(id, at: start)
         var now = start
@@ -109,7 +109,7 @@ import Testing
         #expect(copier.count == 0)
     }
 
-    @Test func `a log whose keepers never answer is given up, until others are there`() {
+    @Test func `a log whose peers never answer is given up until other peers appear`() {
         var copier = LogCopier(at: start)
         giveUp(container(1), in: &copier)
         giveUp(container(2), in: &copier)
@@ -123,7 +123,7 @@ import Testing
     }
 
     @Test(.slow)
-    func `logs that were given up are remembered within a bound, and begun anew in parts`() {
+    func `a bounded number of abandoned logs is remembered, and resumed in batches`() {
         var copier = LogCopier(at: start)
         for number in 0...UInt64(LogCopier.givenUpMax) { giveUp(container(number), in: &copier) }
         var resumed: [ContainerID] = []
@@ -148,14 +148,14 @@ import Testing
         #expect(step17)
     }
 
-    @Test func `many loud logs together stay within the allowance`() {
+    @Test func `many busy logs together stay within the rate limit`() {
         var copier = LogCopier(at: start)
         let size = 64 << 10
         var now = start
         var sent = 0
         var place: [UInt64: UInt64] = [:]
         for number in 0..<50 { _ = copier.add(container(UInt64(number)), at: start) }
-        // Every log always has a full excerpt, and everybody answers at once.
+        // Every log always has a full excerpt to send, and every peer answers at once.
         for _ in 0..<200 {
             now = now + .milliseconds(100)
             for number in 0..<UInt64(50) {
@@ -178,14 +178,14 @@ import Testing
     }
 }
 
-/// What clients are given when the node that has the output does not answer.
+/// What a log read returns when the node that has the log does not answer.
 @Suite struct CopyAnswerTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
         var begin: UInt64 = 5
         var text: String = ""
         var isEnd = false
-        /// Whether it will do while the node itself may answer soon.
+        /// Whether the copy is good enough to serve while the log's node may still answer.
         let isWhole: Bool
     }
 
@@ -195,7 +195,7 @@ import Testing
         Row(testDescription: "something later", begin: 6, text: "a", isWhole: false),
         Row(testDescription: "nothing more", isWhole: false),
     ])
-    func `a copy takes the place of a slow node's output where it lacks nothing`(row: Row) throws {
+    func `a complete copy is served in place of a slow node's log`(row: Row) throws {
         let node = try NodeRig().node
         let start = LogCursor(segment: 0, offset: 5)
         let entry = LogEntry(
@@ -221,7 +221,7 @@ import Testing
     }
 
     @Test(arguments: AttemptRow.Phase.allCases, [false, true])
-    func `a copy without an end lacks output of a program that has ended`(
+    func `a copy without an end is marked as cut once the program has ended`(
         phase: AttemptRow.Phase, isEnd: Bool
     ) throws {
         var rig = try NodeRig()

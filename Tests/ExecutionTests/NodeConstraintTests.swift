@@ -23,7 +23,7 @@ import Testing
         (["@node=node1"], 1), (["@node!=node0,node1"], 2),
         (["@node=node0,node2", "@node!=node2"], 0),
     ])
-    func `a task runs on the node that its constraints leave`(constraints: [String], node: Int)
+    func `a task runs on the only node that its constraints allow`(constraints: [String], node: Int)
         throws
     {
         let cluster = try FileCluster(3)
@@ -41,7 +41,7 @@ import Testing
         #expect(cluster.starts.isEmpty)
     }
 
-    @Test func `names are refused while a member would take them for labels`() {
+    @Test func `node name constraints require members that understand them`() {
         #expect(spec(["@node!=a"]).requiredFeatures == .release3)
         #expect(spec(["node=a"]).requiredFeatures == .initial)
     }

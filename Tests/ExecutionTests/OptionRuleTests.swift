@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What a task asks for beyond the usual: who runs it, how it is ended, what is told of it.
+/// Tasks with special options: which nodes run them, how they stop, and what is reported.
 @Suite struct OptionRuleTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
 
@@ -19,9 +19,9 @@ import Testing
         let name: String
         let ask: @Sendable (inout TaskSpec) -> Void
         var allow: @Sendable (inout NodeConfiguration) -> Void = { _ in }
-        /// What a node is like that can't give it, where any other one can.
+        /// Changes a node's configuration so that it cannot provide the option.
         var deny: @Sendable (inout NodeConfiguration) -> Void = { _ in }
-        /// What `why` must say where it is not allowed; empty when it always is.
+        /// Text that `why` must show where the option is not allowed; empty if it always is.
         var word = ""
         var testDescription: String { name }
     }
@@ -97,7 +97,7 @@ import Testing
     }
 
     @Test(arguments: [(200 as UInt64, false), (201, true)])
-    func `a task that asks for what a node does not know is left to others`(
+    func `a task with an option unknown to a node is left to other nodes`(
         row: (tag: UInt64, runs: Bool)
     ) throws {
         var spec = TaskSpec(command: ["true"])
@@ -121,7 +121,7 @@ import Testing
     }
 
     @Test(arguments: [nil, 2] as [Int32?])
-    func `a task is asked to end by its own signal, then killed`(signal: Int32?) throws {
+    func `a task gets its own stop signal, and is then killed`(signal: Int32?) throws {
         var spec = TaskSpec(command: ["true"])
         spec.options.stopSignal = signal
         var (rig, id) = try running(spec)
@@ -133,8 +133,8 @@ import Testing
         #expect(rig.wasTold(id, .kill))
     }
 
-    /// It may have begun before its node hears that: its output comes by another way.
-    @Test func `a task that is canceled as it starts is asked to end, too`() throws {
+    /// The program may run before its node gets `started`, since output takes another path.
+    @Test func `a task that is canceled as it starts also gets the stop signal`() throws {
         var rig = try NodeRig()
         let spec = TaskSpec(command: ["true"])
         let made = rig.submit(spec, id: Self.task)
@@ -148,7 +148,7 @@ import Testing
         #expect(rig.wasTold(id, .kill))
     }
 
-    @Test func `a note is not taken for why a task failed`() throws {
+    @Test func `a note is not mistaken for the cause of a failure`() throws {
         var (rig, id) = try running(TaskSpec(command: ["false"]))
         rig.step(.container(id, .noted("not limited on this node: disk")))
         rig.step(.container(id, .exited(ExitStatus(code: 3))))
@@ -157,7 +157,7 @@ import Testing
         #expect(status.reason == "exited with code 3; not limited on this node: disk")
     }
 
-    @Test func `what was used and what is to be noted stands in the task's status`() throws {
+    @Test func `usage and notes appear in the task's status`() throws {
         var (rig, id) = try running(TaskSpec(command: ["true"]))
         let usage = ResourceUsage(
             cpuMicroseconds: 1, memoryPeakBytes: 2, readBytes: 3, writtenBytes: 4)
@@ -172,7 +172,7 @@ import Testing
         #expect(status.reason == "not limited on this node: disk")
     }
 
-    @Test func `what was used is known of a task that ended while its daemon was away`() throws {
+    @Test func `usage is known for a task that ended while its daemon was down`() throws {
         var (rig, id) = try running(TaskSpec(command: ["true"]))
         let usage = ResourceUsage(
             cpuMicroseconds: 1, memoryPeakBytes: 2, readBytes: 3, writtenBytes: 4)
@@ -188,7 +188,7 @@ import Testing
         usage: ResourceUsage(cpuMicroseconds: 1, memoryPeakBytes: 2, readBytes: 3, writtenBytes: 4),
         memoryBytes: 5, processCount: 6)
 
-    @Test func `a running task is measured, another one is not`() throws {
+    @Test func `only a running task is measured`() throws {
         var (rig, id) = try running(TaskSpec(command: ["true"]))
         let request = rig.ask(.stats(Self.task))
         #expect(rig.replies[request] == nil)
@@ -205,7 +205,7 @@ import Testing
         #expect(rig.refusal(of: unknown)?.code == .notFound)
     }
 
-    @Test func `a measurement that fails or does not come is answered all the same`() throws {
+    @Test func `a measurement that fails or times out still gets a reply`() throws {
         var (rig, _) = try running(TaskSpec(command: ["true"]))
         let failed = rig.ask(.stats(Self.task))
         rig.step(.measured(try #require(rig.measured.last), nil))
@@ -213,11 +213,11 @@ import Testing
         let lost = rig.ask(.stats(Self.task))
         rig.run(for: .seconds(4))
         #expect(rig.refusal(of: lost)?.code == .unavailable)
-        // Too late for anybody.
+        // A late measurement is ignored.
         rig.step(.measured(try #require(rig.measured.last), Self.sample))
     }
 
-    @Test func `measurements are taken up to their bound, and not one more`() throws {
+    @Test func `pending measurements are accepted up to their limit, and no more`() throws {
         var (rig, _) = try running(TaskSpec(command: ["true"]))
         for _ in 0..<TaskQueries.probesMax { _ = rig.ask(.stats(Self.task)) }
         let one = rig.ask(.stats(Self.task))
@@ -225,7 +225,7 @@ import Testing
         #expect(rig.measured.count == TaskQueries.probesMax)
     }
 
-    @Test func `messages about usage come back from their bytes`() throws {
+    @Test func `usage messages round-trip`() throws {
         let container = ContainerID(
             task: Self.task, token: FencingToken(generation: 1, index: 2))
         for message in [
@@ -238,7 +238,7 @@ import Testing
 
     // MARK: Rows
 
-    @Test func `a row's usage comes back, alone and in a patch, and newer forms of it are kept`()
+    @Test func `a row's usage round-trips, alone and in a patch, and keeps newer fields`()
         throws
     {
         var row = AttemptRow(
@@ -251,7 +251,7 @@ import Testing
         let patch = try #require(RowPatch(from: HeldRow(before), to: row, sender: before.node))
         #expect(try RowPatch(decoding: patch.encoded) == patch)
         #expect(patch.applied(to: before) == row)
-        // A newer version says more about usage, and more behind it.
+        // A newer version extends the usage field, and adds another field after it.
         var blob = ByteReader(before.encoded)
         var newer = ByteWriter()
         newer.raw(try blob.blob(max: 1_000))

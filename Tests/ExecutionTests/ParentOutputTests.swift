@@ -64,7 +64,7 @@ import Testing
         #expect(cluster[1].trees.isSuperset(of: imported.trees))
     }
 
-    @Test func `inputs and entries are both copied before the answer, and fetched`() throws {
+    @Test func `inputs and array entries are both copied before the reply, and fetched`() throws {
         let cluster = try FileCluster(3)
         let entries = FileCluster.tree(2)
         var spec = FileCluster.array(1, on: 2)
@@ -141,7 +141,7 @@ import Testing
     }
 
     @Test(arguments: [nil, NodeMutation.forgetsTreesOfUnpagedChunks])
-    func `a tree stays named when its chunk is collected before the page comes`(
+    func `a tree stays referenced if its chunk is collected before the result page arrives`(
         mutation: NodeMutation?
     ) throws {
         let cluster = try FileCluster(3, mutation: mutation, isReadable: true)

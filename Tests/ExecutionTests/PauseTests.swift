@@ -8,7 +8,7 @@ import Testing
 @testable import Messaging
 @testable import Reports
 
-/// What a node does with its tasks when its lease ends, and when it has one again.
+/// What a node does with its tasks when its lease ends, and when it regains a lease.
 @Suite struct PauseTests {
     private static let first = FileCluster.task(1)
 
@@ -25,7 +25,7 @@ import Testing
         #expect(paused.allSatisfy(cluster.isFrozen) && cluster.wasKilled(bound))
         cluster.mend()
         cluster.pass(20)
-        // A later deadline would keep the killed one alive, if its kill hung.
+        // No thaw yet: a later guard deadline would keep the killed task alive if its kill hung.
         #expect(cluster.isFrozen(paused[0]))
         cluster.tell(0, .container(bound.id, .exited(ExitStatus(code: 137))))
         cluster.pass(20) { !cluster.isFrozen(paused[0]) }
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    @Test func `in a lab of two, a task goes on when the voter is back`() throws {
+    @Test func `in a cluster of two, a task resumes when the voter is back`() throws {
         let cluster = try FileCluster(2)
         let attempt = try cluster.work(FileCluster.pausing(on: 1), for: 1)
         cluster.stop(0)
@@ -58,7 +58,7 @@ import Testing
         #expect(cluster.goesOn(attempt))
     }
 
-    @Test func `a restarted daemon wakes and forfeits nothing before it has a lease`() throws {
+    @Test func `a restarted daemon neither thaws nor forfeits before it has a lease`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         let attempt = try cluster.work(FileCluster.pausing(), for: 60)
         cluster.cut(attempt.node)
@@ -88,9 +88,9 @@ import Testing
         #expect(cluster[attempt.node].guardDeadline > cluster.now)
     }
 
-    /// The thaw may yet be carried out, and a later deadline would let it succeed.
+    /// The thaw may still happen, and a later guard deadline would let it succeed.
     @Test(arguments: [nil, NodeMutation.trustsThawingContainers])
-    func `a dropped attempt whose thaw is unanswered keeps the guard from a new deadline`(
+    func `the guard gets no new deadline while a dropped attempt's thaw is unanswered`(
         mutation: NodeMutation?
     ) throws {
         let cluster = try FileCluster(3, mutation: mutation, isReadable: true)

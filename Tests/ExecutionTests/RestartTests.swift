@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Policies on one node: what is run again, when, and what is shown of it.
+/// Restart policies on one node: which tasks run again, when, and what their status shows.
 @Suite struct RestartTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 5))
 
@@ -23,7 +23,7 @@ import Testing
         return spec
     }
 
-    /// Runs attempts that end so, one after the other, for as long as others follow.
+    /// Runs one attempt for each of `ends` while the task restarts, and returns how many ran.
     private func run(
         _ spec: TaskSpec, ending ends: [ContainerEvent], in rig: inout NodeRig
     ) throws -> Int {
@@ -45,7 +45,7 @@ import Testing
     private static let success = ContainerEvent.exited(ExitStatus(code: 0))
     private static let loss = ContainerEvent.vanished("gone")
 
-    @Test func `on-failure runs again so many times, and then the task has failed`() throws {
+    @Test func `on-failure restarts up to its limit, and then the task fails`() throws {
         var rig = try NodeRig()
         let ends = Array(repeating: RestartTests.failure, count: 5)
         #expect(try run(spec(.onFailure(restartsMax: 2)), ending: ends, in: &rig) == 3)
@@ -85,8 +85,7 @@ import Testing
         (RestartTests.success, TaskState.complete), (RestartTests.failure, .failed),
         (RestartTests.loss, .lost),
     ])
-    func `the attempts are over when their number is`(end: ContainerEvent, state: TaskState) throws
-    {
+    func `a task ends at its attempt limit`(end: ContainerEvent, state: TaskState) throws {
         var rig = try NodeRig()
         let ends = Array(repeating: end, count: 4)
         #expect(try run(spec(.always, attemptsMax: 2), ending: ends, in: &rig) == 2)
@@ -115,8 +114,8 @@ import Testing
         #expect(status.reason.contains("run time"))
     }
 
-    /// Its program ends well when it is told to end; the disk is full, and the daemon starts again.
-    @Test func `a time-out that the disk has missed is no success`() throws {
+    /// The program exits with 0 on the stop signal; the disk is full, and the daemon restarts.
+    @Test func `a timeout that never reached the disk is no success`() throws {
         var rig = try NodeRig()
         var wanted = spec(.never)
         wanted.timeout = .seconds(2)
@@ -151,9 +150,9 @@ import Testing
         #expect(rig.wasTold(id, .stop(nil)))
     }
 
-    /// The program began when the clock was 30 hours behind, or ahead; it was set right since.
+    /// The program started when the clock was 30 hours behind or ahead; it was corrected since.
     @Test(arguments: [-30, 30])
-    func `a clock that was set takes no program's time, and gives none`(hours: Int) throws {
+    func `changing the clock neither shortens nor extends a timeout`(hours: Int) throws {
         var rig = try NodeRig()
         var wanted = spec(.onNodeLoss)
         wanted.timeout = .seconds(10)
@@ -170,9 +169,8 @@ import Testing
         #expect(rig.wasTold(id, .stop(nil)))
     }
 
-    /// It ended between the start of the program and the row that tells of it.
-    @Test func `a program whose daemon did not live to see it start runs, and has its time`() throws
-    {
+    /// The daemon died after starting the program, but before writing the attempt's row.
+    @Test func `a program whose start the daemon missed runs, and gets its full timeout`() throws {
         var rig = try NodeRig()
         var wanted = spec(.onNodeLoss)
         wanted.timeout = .seconds(10)
@@ -191,7 +189,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `rests grow with quick failures, up to their bound`(isMade: Bool) throws {
+    func `the backoff grows with quick failures, up to its limit`(isMade: Bool) throws {
         var rig = try NodeRig()
         _ = rig.submit(spec(.onFailure(restartsMax: nil)), id: RestartTests.task)
         var backoffs: [Int64] = []
@@ -213,8 +211,8 @@ import Testing
         #expect(backoffs == [1, 2, 4, 8, 16, 32, 60, 60, 60])
     }
 
-    /// Its disk can't be written to, say: with room again at once it would take task after task.
-    @Test func `a node that could not make a container takes no other for a while`() throws {
+    /// Otherwise a node with an unwritable disk, say, would claim and fail task after task.
+    @Test func `a node that failed to create a container backs off from claiming`() throws {
         var rig = try NodeRig()
         let ids = (1...4).map { TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | $0)) }
         func fail(_ index: Int) throws {
@@ -231,7 +229,7 @@ import Testing
             #expect(rig.creates(of: ids[index + 1]).count == 1)
         }
         try fail(2)
-        // Another one is made: nothing hinders the node any more.
+        // A container is created successfully, which ends the node's backoff.
         let made = try #require(rig.creates(of: ids[0]).last)
         rig.step(.container(made, .created))
         _ = rig.ask(.submit(spec(.onNodeLoss), id: ids[3], ack: .copies(1)))
@@ -239,9 +237,9 @@ import Testing
         #expect(rig.creates(of: ids[3]).count == 1)
     }
 
-    /// Without a task it would be the first to ask again, each time that both have rested.
+    /// The idle node would otherwise ask first again whenever it and the task end their backoff.
     @Test(.slow, arguments: [RestartPolicy.onNodeLoss, .never])
-    func `what an idle node can't make is left to a busy one`(restart: RestartPolicy) throws {
+    func `a task that fails on an idle node goes to a busy one`(restart: RestartPolicy) throws {
         var pair = try JoiningPair.working { index, configuration in
             if index == 1 { configuration.labels = ["at=there"] }
         }
@@ -260,13 +258,13 @@ import Testing
             let status = try #require(pair.nodes[0].task(id))
             #expect(status.state == .running && status.nodeName == "node1", "\(status)")
         }
-        // The idle one has tried, but none twice, and people are told.
+        // The idle node has tried each task at most once, and logged a warning.
         let counts = ids.compactMap { pair.nodes[0].task($0)?.attempts.count }
         #expect(counts.max() == 2)
         #expect(pair.warnings[0]?.contains { $0.contains("no runtime") } == true)
     }
 
-    @Test func `others know from the table how long a task rests`() throws {
+    @Test func `other nodes derive a task's backoff from the table`() throws {
         for (ends, backoff) in [(1, 1), (2, 2), (3, 4)] {
             var rig = try NodeRig()
             _ = rig.submit(spec(.always), id: RestartTests.task)
@@ -307,7 +305,7 @@ import Testing
         return try #require(bench.replicas[0].table.record(RestartTests.task))
     }
 
-    @Test func `what only has to be closed rests for nobody`() throws {
+    @Test func `a task that only needs closing has no backoff`() throws {
         let again = try record(.always)
         #expect(
             again.state == .queued && RestartBackoff.delay(before: again) == RestartBackoff.delayMax
@@ -317,14 +315,14 @@ import Testing
         #expect(RestartBackoff.delay(before: ended) == .zero)
     }
 
-    @Test func `times that a peer made up give a rest like any others`() throws {
+    @Test func `absurd times from a peer still give a bounded backoff`() throws {
         let long = try record(.always, started: .min, ended: .max)
         #expect(RestartBackoff.delay(before: long) == RestartBackoff.delayMin)
         let backward = try record(.always, started: .max, ended: .min)
         #expect(RestartBackoff.delay(before: backward) == RestartBackoff.delayMax)
     }
 
-    @Test func `what never ran is no attempt`() throws {
+    @Test func `a container that never ran does not count as an attempt`() throws {
         var rig = try NodeRig()
         _ = rig.submit(spec(.onNodeLoss, attemptsMax: 1), id: RestartTests.task)
         for _ in 0..<3 {

@@ -57,7 +57,7 @@ import Testing
         cluster.run(for: .seconds(5))
     }
 
-    @Test func `the original outlasts its retention and a restart, gives its files, and goes last`()
+    @Test func `a retried array is kept past its retention and a restart, and supplies its files`()
         throws
     {
         let cluster = try FileCluster(1)
@@ -112,8 +112,7 @@ import Testing
         #expect(cluster.createdSpec(of: child) == nil)
     }
 
-    @Test func `an older member allows the retry, but no task that would get less from it`() throws
-    {
+    @Test func `an older member allows a retry, but no dependent that uploads from it`() throws {
         let cluster = try FileCluster(1)
         try cluster.add(.schedules)
         cluster.run(for: .seconds(5))

@@ -65,7 +65,7 @@ import Testing
         #expect(rig.node.task(Self.task(1))?.state == .complete)
     }
 
-    @Test func `a task that gave way and may not restart fails, and says so`() throws {
+    @Test func `a displaced task that may not restart fails, and says so`() throws {
         var rig = try NodeRig()
         let id = try start(uncapped(.never), 1, on: &rig)
         kill(id, because: .displaced, on: &rig)
@@ -73,9 +73,9 @@ import Testing
         #expect(status.state == .failed && status.reason.contains("give way"))
     }
 
-    /// The node has 4 GiB; more than that can be measured on a larger one.
+    /// The node has 4 GiB; a larger use can have been measured on a larger node.
     @Test(arguments: [2 << 30, 9 << 30] as [UInt64])
-    func `a task that gave way runs again once there is room for what it used`(bytes: UInt64) throws
+    func `a displaced task runs again once there is room for its measured use`(bytes: UInt64) throws
     {
         var rig = try NodeRig()
         let id = try start(uncapped(), 1, on: &rig)
@@ -84,7 +84,7 @@ import Testing
         let named = try start(large, 2, on: &rig)
         kill(id, because: .displaced, using: bytes, on: &rig)
         rig.run(for: .seconds(10))
-        // Until room is kept for it, as for any large task, its wait holds up no task that fits.
+        // Until room is kept for the displaced task, its wait blocks no task that fits.
         let small = try start(uncapped(), 3, on: &rig)
         rig.run(for: .seconds(120))
         #expect(rig.node.task(Self.task(1))?.state == .queued)

@@ -12,11 +12,11 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Signals to a task that another node runs: the client is told what became of them.
+/// Signals to a task on another node: the client learns whether they were delivered.
 @Suite struct SignalTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
 
-    /// The founder runs a task, and the other node knows.
+    /// Two nodes that both know of a task running on the bootstrap node.
     private func running() throws -> (pair: JoiningPair, container: ContainerID) {
         var pair = try JoiningPair.working { if $0 == 0 { $1.labels = ["at=first"] } }
         var spec = TaskSpec(command: ["sleep", "1000"])
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func `a signal that nobody answers is refused once its time is up`() throws {
+    @Test func `an unanswered signal is refused after its timeout`() throws {
         var (pair, _) = try running()
         pair.lose(0)
         pair.ask(.signal(Self.task, 15))

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What is kept of the files of an attempt that its node hands back.
+/// Which files are kept from an attempt that its node releases unfinished.
 @Suite(.timeLimit(.minutes(30))) struct StoppedAttemptTests {
     @Test(arguments: [true, false])
     func `a drained attempt keeps its files only if the next one resumes`(hasCheckpoints: Bool)

@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The way from a program's exit to its close, and reading what it has left.
+/// The steps from a program's exit to its task's close, and reading its outputs.
 @Suite struct TaskOutputTests {
     private let task = FileCluster.task(1)
     private let outputs = AttemptOutputs(files: FileCluster.tree(1), log: FileCluster.tree(2))
@@ -56,7 +56,7 @@ import Testing
         #expect(try cluster.node(node) { $0.dispatcher.scheduler.stealer.hasRoom(for: whole) })
         stallFetches(in: cluster)
         cluster.store(outputs, of: id, on: node)
-        // The other nodes leave a long copy alone.
+        // The other nodes do not take over while a long copy makes progress.
         for second in 1...15 {
             for index in 0..<3 where index != node {
                 let root = BlobRoot.tree(FileCluster.tree(1).digest)
@@ -104,7 +104,7 @@ import Testing
     @Test func `a program does not run again when its claim expires while it is stored`() throws {
         let (cluster, node, id, other) = try storing()
         cluster.run(for: .seconds(1))
-        // The other nodes believe that the claim is void, and that its holder is alive.
+        // The other nodes see the claim as expired, and its holder as alive.
         for index in 0..<3 where index != node {
             let holder = try cluster.node(node) { $0.id }
             let effect = LockEffect.gone(holder, SessionID(1), tokens: [(task, id.token)])
@@ -212,7 +212,7 @@ import Testing
         #expect(try cluster.node(0) { $0.namedTrees }.isEmpty)
     }
 
-    @Test func `the mark of an exit outranks the running row, whatever its length`() throws {
+    @Test func `the row of an exit outranks the running row, whatever its note's length`() throws {
         var rig = try NodeRig()
         rig.storesOutputs = false
         for length in 60..<110 {

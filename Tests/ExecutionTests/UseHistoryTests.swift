@@ -25,7 +25,7 @@ import Testing
             container: container(number), resources: Resources(cpuMillis: cpu, memoryBytes: memory))
     }
 
-    @Test func `six hours are all there, with mean CPU and peak memory`() {
+    @Test func `six hours of history are kept, with mean CPU and peak memory`() {
         var history = UseHistory()
         for second in stride(from: 0, to: 21_600, by: 2) {
             let cpu: UInt32 = second.isMultiple(of: 4) ? 2_000 : 0
@@ -53,7 +53,7 @@ import Testing
         #expect(history.answer(recent, at: end).samples.isEmpty)
     }
 
-    @Test func `short tasks push out each other, and neither a long nor a running one`() {
+    @Test func `short tasks evict each other's history, but not a long or running task's`() {
         var history = UseHistory()
         for second in stride(from: 0, to: 3_600, by: 60) {
             history.record([use(1)], at: time(second))
@@ -66,7 +66,7 @@ import Testing
         #expect(kept == [1, 2] + short.suffix(UseHistory.endedMax))
     }
 
-    @Test func `any node reads it, and an older or silent holder is named`() throws {
+    @Test func `any node reads a history, and an older or silent holder is reported`() throws {
         let cluster = try FileCluster(4, older: [3], isReadable: true)
         let ids = try (0..<4).map { try cluster.node($0) { $0.id } }
         func ask(_ holder: Int, _ container: ContainerID? = nil, at index: Int = 0) -> NodeReply? {

@@ -14,7 +14,7 @@ import TreeFixtures
         return Array("\(index)".utf8) + padding
     }
 
-    @Test func `any members' entries come back exactly, and a known page needs no blob`() throws {
+    @Test func `any members' entries round-trip, and a cached page needs no blob`() throws {
         let (store, reader) = (TestStore(), ArrayEntryReader())
         let packer = ArrayEntryPacker(into: store)
         for index in UInt32(1)...12_000 { try packer.add(entry(index)) }

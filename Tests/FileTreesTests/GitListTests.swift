@@ -4,7 +4,7 @@ import Testing
 
 @testable import FileTrees
 
-/// What `--here` sends, against Git's own list.
+/// Compares the files that `--here` uploads with Git's own list.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct GitListTests {
     private let git: GitScratch
 
@@ -54,7 +54,7 @@ import Testing
             }.joined(separator: "\n")
         }
 
-        /// New files and rules, a deleted file, and perhaps a staged change.
+        /// A script that adds files and ignore rules, deletes a file, and perhaps stages a change.
         mutating func edits() -> String {
             """
             \(files()); \(rules()); rm -f ./\(pick(Self.names))
@@ -132,7 +132,7 @@ import Testing
         #expect(try sent("r/.idea") == "x/ x/y")
     }
 
-    @Test func `the user's ignore file holds outside a repository, and without Git`() throws {
+    @Test func `the user's ignore file applies outside a repository, and without Git`() throws {
         try git.shell(
             "mkdir d; touch d/{.env,a,b}; echo .env > ~/.config/git/ignore; echo a > mine")
         #expect(try sent("d") == "a b" && sent("d", ["PATH": "/nowhere"]) == "a b")
@@ -163,7 +163,7 @@ import Testing
 
     @Test func `on a disk that ignores case, a tracked file is sent however it is spelled`() throws
     {
-        // The link makes the disk look like one.
+        // The `.GIT` link makes the disk look case-insensitive.
         try git.shell(
             """
             repo r; cd r; touch Name; save; git config core.ignoreCase true; mv Name name
@@ -172,7 +172,7 @@ import Testing
         #expect(try sent("r") == "name")
     }
 
-    @Test func `the settings of a repository start no program`() throws {
+    @Test func `a repository's configuration cannot start a program`() throws {
         try git.shell("repo r; cd r; touch a; save; git config core.fsmonitor 'touch ../ran #'")
         #expect(try sent("r") == "a")
         try git.shell("[ ! -e ran ]; git -C r ls-files -o --exclude-standard; [ -e ran ]")

@@ -3,7 +3,7 @@ import Synchronization
 
 @testable import FileTrees
 
-/// A scratch folder with a home of its own, in which Git runs and folders are sent as by `--here`.
+/// A scratch folder with its own `HOME`, for running Git and uploading as `--here` does.
 struct GitScratch {
     let scratch: Scratch
     private let store = TestStore()
@@ -39,7 +39,7 @@ struct GitScratch {
             """)
     }
 
-    /// The source that `--here` makes of a folder.
+    /// The pack source that `--here` uses for a folder.
     func here(_ folder: String, variables: [String: String] = [:]) -> PackSource {
         var source = PackSource(path: scratch[folder], usesIgnoreRules: true)
         source.ignoreContext = IgnoreContext(environment: environment.merging(variables) { $1 }) {

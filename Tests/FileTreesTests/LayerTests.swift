@@ -47,7 +47,7 @@ import Testing
             first: "echo 1 >f", second: "mkdir d; echo 2 | tee d/f >d/g; ln -s d/f best",
             path: "best", expected: "best->d/f d/ d/f=2 f=1"),
     ])
-    func `the first tree keeps a name, clashes are reported, and all counts as input`(row: Row)
+    func `the first tree wins a name, clashes are reported, and all counts as input`(row: Row)
         throws
     {
         let (first, second) = (row.first, row.second)

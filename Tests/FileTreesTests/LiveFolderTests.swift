@@ -4,7 +4,7 @@ import Testing
 
 @testable import FileTrees
 
-/// Uploads of a folder in which other programs work, or from which links lead away.
+/// Uploads of a folder that other programs are changing, or that has links to outside.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct LiveFolderTests {
     private let scratch: Scratch
     private let store = TestStore()
@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test(arguments: [100, 900_000])
-    func `an appended file is sent as far as it went, and read again next time`(lines: Int) throws {
+    func `a growing file is sent in part, and read again next time`(lines: Int) throws {
         try scratch.shell("seq \(lines) | tee before > in/log")
         scratch.settle()
         let cache = UploadCache(path: scratch["cache"])
@@ -42,7 +42,7 @@ import Testing
     }
 
     @Test(arguments: [100, 900_000])
-    func `in a project it is left out and named, if Git ignores it`(lines: Int) throws {
+    func `a project's ignored file is skipped if it is rewritten`(lines: Int) throws {
         try scratch.shell("cd in; seq \(lines) > +db; echo +db > .gitignore")
         var source = PackSource(path: scratch["in"], usesIgnoreRules: true)
         source.ignoreContext = IgnoreContext(environment: [:], projectPaths: []) { _ in }
@@ -61,7 +61,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `what downloads keep in the folder is never sent`(usesIgnoreRules: Bool) throws {
+    func `downloads' backups and temporary files are never sent`(usesIgnoreRules: Bool) throws {
         let temporary = FileName.temporary().text.dropLast().map { UInt8(truncatingIfNeeded: $0) }
         try scratch.shell(
             """
@@ -75,7 +75,7 @@ import Testing
                 == ".magpie-notes.tmp .magpieignore d d/.magpie d/.magpie/mine replaced")
     }
 
-    @Test func `links are loose if their targets exist here and are not sent`() throws {
+    @Test func `links are reported if their targets exist locally but are not sent`() throws {
         try scratch.shell(
             """
             touch out/f; cd in; mkdir d skipped; touch d/f; echo skipped > .magpieignore

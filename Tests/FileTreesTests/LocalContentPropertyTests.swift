@@ -7,7 +7,7 @@ import Testing
 
 /// Over random folders, ignore rules, tasks and edits, no content that existed only locally is lost.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct LocalContentPropertyTests {
-    /// Writes random shell commands; every file that they write has a content of its own.
+    /// Writes random shell commands; every file that they write has unique content.
     private struct Author {
         var generator: SeededGenerator
         var count = 0
@@ -34,7 +34,7 @@ import Testing
                 + pick([".gitignore", ".magpieignore"])
         }
 
-        /// Links are made at the top only, so that none leads out of the scratch folder.
+        /// A random script; links are only at the top level, so none leaves the scratch folder.
         mutating func script(_ steps: Int, as who: String) -> String {
             (0..<steps).map { _ in
                 count += 1
@@ -61,7 +61,7 @@ import Testing
         return Set(listing.split(separator: "\n"))
     }
 
-    /// Plays one seed, and returns what the merges noted.
+    /// Runs one seed, and returns the merges' notes.
     private func play(_ seed: UInt64) throws -> [String] {
         var author = Author(generator: SeededGenerator(seed: seed))
         let trip = try RoundTrip()
@@ -72,7 +72,7 @@ import Testing
             try trip.local(author.rules() + "\n" + author.script(4, as: "user"))
             try trip.send()
             let sent = try contents("node/work", trip)
-            // The second copy is that of a task that went on.
+            // In round 2, download a second time from the same, still running task.
             for _ in 0..<(round == 2 ? 2 : 1) {
                 try trip.task(author.script(10, as: "task"))
                 try trip.local(author.script(2, as: "user"))
@@ -84,7 +84,7 @@ import Testing
                 #expect(lost.isEmpty, "seed \(seed), round \(round)")
                 downloaded.formUnion(after.subtracting(before))
                 notes += trip.notes
-                // What the task wrote is here too, unless the merge said why not.
+                // The task's files must have arrived too, unless a note of the merge says why not.
                 guard
                     !trip.notes.contains(where: { $0.hasPrefix("cache") || $0.hasPrefix("virtual") }
                     )

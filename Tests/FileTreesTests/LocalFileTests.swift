@@ -59,7 +59,7 @@ import Testing
         #expect(try [trip.files, trip.kept] == ["x/ x/f=T x/l->f", "x/f=mine x/l->mine"])
     }
 
-    @Test func `a repeated copy replaces the earlier one, and another task's does not`() throws {
+    @Test func `a repeated download replaces the last, but another task's does not`() throws {
         try trip.send()
         for step in 1...3 {
             try trip.task("echo \(step) | tee a b")
@@ -77,7 +77,7 @@ import Testing
         ("x/deep", "CMakeCache.txt", "build"), ("x", "CACHEDIR.TAG", "cache"),
         ("x/__pycache__", "m.pyc", "cache"), ("x/.git", "HEAD", "repository"),
     ])
-    func `a folder that only works here is untouched, unless it is named or was downloaded`(
+    func `a machine-specific folder is untouched, unless it is named or was downloaded`(
         folder: String, marker: String, kind: String
     ) throws {
         func fill(_ text: String) -> String {
@@ -101,7 +101,7 @@ import Testing
         #expect(try trip.notes.isEmpty && trip.files == "b/ b/CMakeCache.txt=2")
     }
 
-    @Test func `links that the user has named are followed, and those that stay inside`() throws {
+    @Test func `links are followed if the user named them, or if they stay inside`() throws {
         try trip.local(
             """
             ln -s ../outside x; ln -s $PWD/../outside/g xg; echo mine > x/g
@@ -179,7 +179,7 @@ import Testing
         }
     }
 
-    @Test func `a link into the task's folder works here, and one without a target is reported`()
+    @Test func `a link into the task's folder works locally, and a dangling link is reported`()
         throws
     {
         try trip.run("mkdir -p a/b; echo T > a/f; ln -s /work/a/f a/b/l; ln -s absent d")
@@ -204,7 +204,7 @@ import Testing
         #expect(try trip.local("stat -c %a [xf]") == mode + "\n")
     }
 
-    @Test func `what was built without an edit is older than the edit`() throws {
+    @Test func `outputs built before a local edit stay older than the edit`() throws {
         try trip.local("echo 1 | tee source other run.log")
         try trip.send()
         try trip.local("echo 2 > run.log")
@@ -218,7 +218,7 @@ import Testing
         #expect(trip.notes.contains("backdated"))
     }
 
-    @Test func `holes stay holes in both directions`() throws {
+    @Test func `sparse files stay sparse in both directions`() throws {
         let script =
             "truncate -s 40M $F; for at in 5 20000001; do printf x | dd of=$F bs=1 seek=$at conv=notrunc status=none; done"
         try trip.local("F=in; " + script)

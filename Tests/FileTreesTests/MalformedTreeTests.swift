@@ -42,7 +42,7 @@ import TreeFixtures
                 pages: [put(page.content)], sizeBytes: UInt64(bytes), entryCount: UInt64(entries)))
     }
 
-    /// How both ways of unpacking end; neither may write outside its folder.
+    /// The error from each of the two ways of unpacking; neither may write outside its folder.
     private func outcomes(_ root: BlobDigest) throws -> [FileTreeError.Code?] {
         let scratch = try Scratch()
         try scratch.shell("mkdir fresh merged outside")
@@ -64,7 +64,7 @@ import TreeFixtures
         #expect(try outcomes(tree(words)) == [.damaged, .damaged])
     }
 
-    @Test func `totals and digests must be true`() throws {
+    @Test func `wrong totals and digests are refused`() throws {
         let words = "d:a f:a/c x:4,1,3 x:4,0,1 l:a.b"
         #expect(try outcomes(tree(words)) == [nil, nil])
         for (bytes, entries) in [(-1, 0), (1, 0), (0, -1), (0, 1), (1 << 41, 0)] {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FileTrees
 
-/// The downloads from one running task agree with each other, and lose nothing of the user's.
+/// Repeated downloads from one running task are consistent, and lose none of the user's edits.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct MergeHistoryTests {
     private let trip: RoundTrip
     private let history = MergeHistory()
@@ -19,7 +19,7 @@ import Testing
         try trip.fetch(after: history)
     }
 
-    @Test func `a file that was edited at home has one copy, however often it is saved`() throws {
+    @Test func `a locally edited file gets one conflict copy, however often it is saved`() throws {
         try save("echo 1 > f")
         try trip.local("echo mine > f")
         for number in 2...5 { try save("echo \(number) > f") }
@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `an edit of what has come back is no conflict`(isWhole: Bool) throws {
+    func `editing a downloaded file is no conflict`(isWhole: Bool) throws {
         try save("echo 1 > f; echo 1 > g")
         try trip.local("echo mine > f")
         try trip.task("echo 2 > g")
@@ -36,7 +36,7 @@ import Testing
         #expect(try [trip.files, trip.kept] == ["f=mine g=2", ""])
     }
 
-    @Test func `what has not changed is not written again`() throws {
+    @Test func `an unchanged file is not written again`() throws {
         try save("mkdir d; seq 200000 > d/large")
         let describe = "stat -c '%i %z' d d/large"
         let before = try trip.local(describe)
@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test(arguments: ["mv f.task f", "cat f.task > f; rm f.task"])
-    func `who takes the task's version has settled the conflict`(settling: String) throws {
+    func `taking the task's version resolves the conflict`(settling: String) throws {
         try trip.local("echo mine > f")
         try save("echo 1 > f")
         try trip.local(settling)
@@ -53,7 +53,7 @@ import Testing
         #expect(try [trip.files, trip.kept] == ["f=2", ""])
     }
 
-    @Test func `a copy that was edited too is kept`() throws {
+    @Test func `a conflict copy that was edited too is kept`() throws {
         try trip.local("echo mine > f")
         try save("echo 1 > f")
         try trip.local("echo x > f.task")
@@ -61,13 +61,13 @@ import Testing
         #expect(try trip.files == "f=mine f.task=x f.task.2=3")
     }
 
-    @Test func `a folder whose name is taken has one copy`() throws {
+    @Test func `a folder whose name is taken gets one conflict copy`() throws {
         try trip.local("echo mine > d")
         for number in 1...3 { try save("mkdir -p d; echo \(number) > d/g") }
         #expect(try trip.files == "d=mine d.task/ d.task/g=3 f=0")
     }
 
-    @Test func `what the task removes again moves aside, unless the user has touched it`() throws {
+    @Test func `a file that the task removes moves aside, unless it was edited`() throws {
         try trip.local("mkdir own")
         try save("mkdir own d e; echo 1 | tee own/a d/b e/c draft edited")
         try trip.local("echo mine | tee e/mine edited")

@@ -55,7 +55,7 @@ import Testing
                 #expect(answers == expected[index], "in \(folder)")
             }
         }
-        // Builds often begin with this.
+        // Builds often begin with `git submodule update`.
         try git.shell(
             "for n in 0 2; do git -C task/$n-0 submodule -q update --init --recursive; done")
     }

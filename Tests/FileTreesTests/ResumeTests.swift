@@ -7,7 +7,7 @@ import TreeFixtures
 
 /// A merge fetches only what its destination lacks.
 @Suite struct ResumeTests {
-    /// Counts the bytes of data blobs, and breaks after some.
+    /// A blob source that counts the data bytes read, and fails beyond `limitBytes`.
     private final class Link: BlobSource {
         struct Broken: Error {}
 
@@ -39,7 +39,7 @@ import TreeFixtures
         )
     }
 
-    /// Merges as a new client would, and returns how much data has moved.
+    /// Merges as a new client would, and returns how many data bytes were transferred.
     @discardableResult
     private func fetch(_ path: String = "", breakingAfter limitBytes: Int = .max) throws -> Int {
         let tree = try TreePacker.pack([PackSource(path: scratch["task"])], into: link.blobs).tree
@@ -67,7 +67,7 @@ import TreeFixtures
         #expect(try fetch(path) == 0)
     }
 
-    @Test func `a large file that is there is not written again`() throws {
+    @Test func `a large file that is already present is not written again`() throws {
         try fetch()
         try scratch.shell("rm ledger/*")
         link.onRead = { [scratch] in

@@ -3,10 +3,10 @@ import Model
 
 @testable import FileTrees
 
-/// What `client run --here` does with files: the folder `here` goes to `work`, and the changes come back.
+/// Mimics `client run --here`: uploads the folder `here` to `work`, and merges the changes back.
 final class RoundTrip {
     let scratch: Scratch
-    /// What the latest merge noted, with paths relative to `here`.
+    /// The notes of the latest merge, with paths relative to `here`.
     private(set) var notes: [String] = []
     /// The links in `here` that the user has named.
     var namedLinks: [String] = []
@@ -28,7 +28,7 @@ final class RoundTrip {
         try scratch.shell("umask 022; cd here; \(script)")
     }
 
-    /// Begins a new task.
+    /// Uploads the folder for a new task.
     func send() throws {
         since = scratch.settle()
         number += 1
@@ -51,7 +51,7 @@ final class RoundTrip {
 
     /// Merges the task's changes, as a new client process would.
     ///
-    /// With a history it takes only what is new, unless `isWhole`, and withdraws what is gone.
+    /// With a history it fetches only changes, unless `isWhole`, and withdraws removed files.
     func fetch(
         after history: MergeHistory? = nil, isWhole: Bool = false,
         _ adjust: (inout MergeOptions) throws -> Void = { _ in }
@@ -96,17 +96,17 @@ final class RoundTrip {
         }
     }
 
-    /// A whole run.
+    /// Uploads, runs the task's script, and merges.
     func run(_ script: String) throws {
         try send()
         try task(script)
         try fetch()
     }
 
-    /// The user's folder, without `.magpie` and ignore files.
+    /// A summary of the user's folder, without `.magpie` and ignore files.
     var files: String { get throws { try scratch.visibleSummary("here") } }
 
-    /// The old versions that were kept, sorted.
+    /// The backups of replaced files, sorted.
     var kept: String {
         get throws {
             try scratch.summary("here").split(separator: " ").compactMap {

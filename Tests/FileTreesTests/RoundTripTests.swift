@@ -94,7 +94,7 @@ import TreeFixtures
             mkdir -p in/b outside; echo secret > outside/f; ln -s in link; cd in
             touch a b/f c d; mkfifo pipe; chmod 6755 a
             """)
-        // Each is swapped after the walk has seen it, and before it is opened.
+        // Each entry is swapped after the walk has seen it, and before it is opened.
         let swaps = [
             "b": "mv in/b gone; ln -s ../outside in/b", "c": "ln -sf ../outside/f in/c",
             "d": "rm in/d; mkfifo in/d",
@@ -164,7 +164,7 @@ import TreeFixtures
         if geteuid() == 0 { options.owner = FileOwner(user: 1_234, group: 99) }
         let root = try store.pack(scratch["in"]).tree.digest
         try TreeUnpacker.unpack(root, from: store, into: scratch["work"], options: options)
-        // At once, so within the tick if the unpacker did not wait; size and mtime stay as they were.
+        // Edit at once, in the same clock tick unless the unpacker waited; keep size and mtime.
         try scratch.write("new\n".utf8, to: "work/zz")
         utimensat(AT_FDCWD, scratch["work/zz"], FileClock.times(modified: 5_000_000_000), 0)
         let owners = try scratch.shell("find work -mindepth 1 -printf '%U:%G\\n' | sort -u")

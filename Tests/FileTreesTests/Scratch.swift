@@ -60,7 +60,7 @@ final class Scratch {
         ).split(separator: "\n").joined(separator: " ")
     }
 
-    /// Waits until later edits get later timestamps than all so far, and returns the time between.
+    /// Waits until new edits get later timestamps than all so far, and returns the dividing time.
     @discardableResult
     func settle() -> Int64 {
         var time = timespec()
@@ -75,7 +75,7 @@ struct ScriptFailure: Error {
     let script: String
 }
 
-/// A store that counts new bytes, and insists that reads come as they were announced.
+/// A blob store that counts new bytes, and requires reads in the order given to `expect`.
 final class TestStore: BlobSink, BlobSource {
     let blobs = MemoryBlobs()
     private let announced = Mutex<[BlobDigest]>([])
@@ -113,7 +113,7 @@ final class TestStore: BlobSink, BlobSource {
         return try TreePacker.pack([PackSource(path: path)], into: self, options: options)
     }
 
-    /// Packs as a client does: with a cache, and the blobs of it that are here.
+    /// Packs as a client does, with a cache and the cached blobs that this store has.
     func upload(_ path: String, cache: UploadCache) throws -> PackResult {
         try pack(path) {
             $0.cache = cache

@@ -4,7 +4,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-/// The folders of ranks merge into what a shared disk would hold.
+/// The ranks' checkpoint folders merge as if they were on a shared disk.
 @Suite struct SharedFolderTests {
     /// Ranks with folders in memory, on one clock, and the last round's result.
     private final class Ranks {
@@ -47,13 +47,13 @@ import TreeFixtures
                 })
         }
 
-        /// Leaves only the destination of a rank's last move, as after a restart of its daemon.
+        /// Keeps only the destination of a rank's last rename, as after a restart of its daemon.
         func forgetSource(_ rank: Int) throws {
             let last = moves[rank].count - 1
             moves[rank][last].source = try #require(moves[rank][last].destination)
         }
 
-        /// Takes a round, and returns its files as "path=text".
+        /// Runs a checkpoint round, and returns its files as "path=text".
         func round() throws -> [String] {
             shared = SharedFolder(after: last)
             for rank in folders.indices {
@@ -121,7 +121,7 @@ import TreeFixtures
         #expect(try ranks.round() == ["c/last=again", "c/same=x"] && ranks.shared.conflict == nil)
     }
 
-    @Test func `a removed file goes, unless another rank has just written it`() throws {
+    @Test func `a removed file is dropped, unless another rank has just written it`() throws {
         let ranks = Ranks(2, restoring: ["c/a": "0", "c/b": "0", "c/c": "0"])
         ranks.write(1, "c/a", nil)
         ranks.write(0, "c/b", nil)

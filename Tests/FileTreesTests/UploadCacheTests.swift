@@ -16,7 +16,7 @@ import TreeFixtures
         try scratch.shell("mkdir in")
     }
 
-    /// Uploads, checks that the tree unpacks to what is on disk, and tells what it cost.
+    /// Uploads, checks that the tree unpacks to the original, and returns the bytes sent and read.
     private func upload() throws -> (sent: Int, read: UInt64) {
         scratch.settle()
         let result = try store.upload(scratch["in"], cache: cache)
@@ -95,7 +95,7 @@ import TreeFixtures
         #expect(result.writtenCount == 3 && result.conflictCount == 0)
         #expect(try upload().read == 0)
 
-        // The clock says that nothing has changed, and the cache knows better.
+        // The cutoff time says that nothing has changed, but the cache detects the edit.
         try scratch.shell("echo mine > in/1.c")
         options.unchangedSinceNanoseconds = .max
         try TreeUnpacker.merge(outputs, from: store, into: scratch["in"], options: options)

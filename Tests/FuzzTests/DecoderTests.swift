@@ -2,9 +2,9 @@ import Fuzzing
 import Model
 import Testing
 
-/// Every decoder there is, on every encoding that is kept and on much that is not one.
+/// Runs every decoder on its stored corpus, and on many damaged encodings.
 @Suite struct DecoderTests {
-    /// A decoder by its name, for the tests' titles.
+    /// A decoder, shown by name in test titles.
     struct Row: CustomTestStringConvertible, Sendable {
         let decoder: ByteDecoder
         var testDescription: String { decoder.name }
@@ -16,17 +16,17 @@ import Testing
     private static let damagedCount = 400
 
     @Test(arguments: rows)
-    func `what is kept is read as it was written, and some of it is accepted`(row: Row) throws {
+    func `the stored corpus round-trips, and some of it is accepted`(row: Row) throws {
         let encodings = try Corpus.kept.encodings(for: row.decoder)
         #expect(encodings.contains { row.decoder.accepts($0) }, "nothing real is kept")
         for bytes in encodings { #expect(row.decoder.violation(for: bytes) == nil) }
     }
 
     @Test(arguments: rows)
-    func `every cut and every flipped bit is refused, or read as what it then says`(
+    func `every truncation and bit flip is refused, or decoded consistently`(
         row: Row
     ) throws {
-        // The largest would take long, and are damaged elsewhere.
+        // Large encodings would take too long here, and another test mutates them.
         for bytes in try Corpus.kept.encodings(for: row.decoder) where bytes.count <= 128 {
             for count in bytes.indices {
                 #expect(row.decoder.violation(for: Array(bytes.prefix(count))) == nil)
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test(arguments: rows)
-    func `damage of all kinds traps nothing, and breaks no promise`(row: Row) throws {
+    func `no mutated input traps, or breaks a decoder's guarantee`(row: Row) throws {
         let encodings = try Corpus.kept.encodings(for: row.decoder)
         var mutator = Mutator(seed: 5, corpus: encodings)
         for _ in 0..<(row.decoder.costsFiles ? 40 : DecoderTests.damagedCount) {
@@ -54,7 +54,7 @@ import Testing
 
     // MARK: The check itself
 
-    @Test func `a broken promise is noticed`() {
+    @Test func `a broken guarantee is noticed`() {
         let sloppy = ByteDecoder("sloppy", .canonical) { $0.filter { $0 != 0 } }
         #expect(sloppy.violation(for: [1, 2]) == nil)
         #expect(sloppy.violation(for: [1, 0, 2]) != nil)
@@ -68,7 +68,7 @@ import Testing
         #expect(mute.violation(for: [2]) == nil)
     }
 
-    @Test func `damage depends on the seed alone, stays within its size, and varies`() {
+    @Test func `mutations depend on the seed alone, stay within the size limit, and vary`() {
         var first = Mutator(seed: 1, corpus: [[1, 2, 3]])
         var second = Mutator(seed: 1, corpus: [[1, 2, 3]])
         var seen: Set<[UInt8]> = []
@@ -83,6 +83,6 @@ import Testing
 }
 
 extension ByteDecoder {
-    /// Whether each reading makes files.
+    /// Whether each decode creates files.
     fileprivate var costsFiles: Bool { name.hasPrefix("Runner.") }
 }

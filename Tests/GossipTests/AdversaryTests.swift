@@ -6,9 +6,9 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Packets of every kind, damaged in every way: nothing happens but that one is counted.
+/// Damaged packets of every kind have no effect, except that they are counted as dropped.
 @Suite struct AdversaryTests {
-    /// Everything about a node that a packet could change, limits and clocks left out.
+    /// All node state that a packet could change, except rate limits and clocks.
     private struct State: Equatable {
         var members: [MemberInfo]
         var fingerprint: UInt64
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    /// Three members that are at rest; the second has fallen silent, and its key is the adversary's.
+    /// Three idle members; the second is silent, and the adversary has its key.
     private func cluster(seed: UInt64) throws -> (network: VirtualNetwork, boot: BootID) {
         let network = VirtualNetwork(seed: seed, count: 3)
         try network.form(settling: .seconds(40))
@@ -50,7 +50,7 @@ import Testing
         network.machines[0].notes.dropped.values.reduce(0, +)
     }
 
-    /// The packet in which the second member says this to the first.
+    /// A packet with this payload from the second member to the first.
     private func packet(
         _ payload: [UInt8], in network: VirtualNetwork, boot: BootID, counter: UInt64,
         via channel: Channel
@@ -60,19 +60,19 @@ import Testing
             via: channel)
     }
 
-    /// Hands over a packet that must change nothing and be counted once.
+    /// Delivers a packet that must change nothing and be counted as dropped once.
     private func expectInert(
         _ bytes: [UInt8], via channel: Channel, in network: VirtualNetwork, _ before: State
     ) throws {
         let count = dropped(network)
-        // Each at a time of its own: what is measured here is not the limit on rates.
+        // Space the packets out, so that the rate limit does not interfere.
         network.now = network.now + .microseconds(300)
         network.tell(0, .received(bytes, from: VirtualNetwork.address(1), via: channel))
         try #require(dropped(network) == count + 1, "\(bytes)")
         try #require(try State(network, 0) == before, "\(bytes)")
     }
 
-    /// The next good packet is handled.
+    /// Checks that the next valid packet is handled.
     private func expectHeard(_ network: VirtualNetwork, boot: BootID, counter: UInt64) throws {
         let good = try packet(
             GossipMessage.application([9, 9][...]).encoded, in: network, boot: boot,
@@ -81,10 +81,10 @@ import Testing
         #expect(network.machines[0].notes.delivered.last?.payload == [9, 9])
     }
 
-    // MARK: Damage under way
+    // MARK: Damage in transit
 
     @Test(.slow, arguments: Samples.messages.indices)
-    func `every cut and every flipped bit of every kind of packet is counted and no more`(
+    func `every truncation and bit flip of every kind of packet is only counted`(
         index: Int
     ) throws {
         let (network, boot) = try cluster(seed: 40)
@@ -104,7 +104,7 @@ import Testing
         try expectHeard(network, boot: boot, counter: 1_000_001)
     }
 
-    @Test func `a packet of the largest size is looked at, and no larger one`() throws {
+    @Test func `a packet of the largest size is read, and a larger one is not`() throws {
         let (network, boot) = try cluster(seed: 41)
         let before = try State(network, 0)
         for (channel, sizeMax) in [
@@ -130,14 +130,14 @@ import Testing
     // MARK: What a member's own key can sign
 
     @Test(.slow, arguments: Samples.messages.indices)
-    func `a member's packet that says nothing readable is counted and no more`(
+    func `a member's undecodable packet is only counted`(
         index: Int
     ) throws {
         let (network, boot) = try cluster(seed: 42)
         let before = try State(network, 0)
         let payload = Samples.messages[index].encoded
         var counter: UInt64 = 3_000_000
-        // Cut, with too much behind it, and with counts of which there can't be as many.
+        // Truncated, with trailing bytes, and with impossibly large counts.
         var wrong = payload.indices.dropFirst().map { Array(payload.prefix($0)) } + [payload + [0]]
         for place in payload.indices {
             for count in [[0xFF, 0xFF, 0xFF, 0xFF, 0x0F], [UInt8](repeating: 0xFF, count: 10)] {
@@ -157,7 +157,7 @@ import Testing
     }
 
     @Test(.slow, arguments: Samples.messages.indices)
-    func `a datagram that its member has signed and not veiled is counted and no more`(
+    func `a signed but unencrypted datagram is only counted`(
         index: Int
     ) throws {
         let (network, boot) = try cluster(seed: 44)
@@ -167,7 +167,7 @@ import Testing
         let encrypted = try #require(
             Envelope.payload(
                 of: packet(plain, in: network, boot: boot, counter: 4_000_000, via: .datagram)))
-        // As it is, veiled for another counter, and cut within the tag.
+        // Plaintext, encrypted for another counter, and truncated within the tag.
         let wrong = [plain, Array(encrypted)] + (1...16).map { Array(encrypted.dropLast($0)) }
         for (number, payload) in wrong.enumerated() where payload.count <= 1_295 {
             let bytes = Envelope.seal(
@@ -178,7 +178,7 @@ import Testing
         }
         let unreadable = try #require(network.machines[0].notes.dropped["unreadable"])
         #expect(unreadable > 0)
-        // Repeated, it is a packet like any other.
+        // A repeated packet is dropped like any other replay.
         let again = Envelope.seal(
             plain, by: network.machines[1].key, boot: boot, counter: 4_000_001, cluster: cluster,
             to: network.id(0), via: .datagram)
@@ -203,7 +203,7 @@ import Testing
         for _ in 0..<600 {
             network.run(for: .milliseconds(50))
             for packet in old {
-                // As it was, and said again by whoever has the key.
+                // Replay the packet as is, and again newly signed with the stolen key.
                 network.tell(
                     0,
                     .received(packet.bytes, from: VirtualNetwork.address(1), via: packet.channel))
@@ -215,9 +215,9 @@ import Testing
         #expect(network.state(of: 1, at: 0) == .dead)
     }
 
-    // MARK: Strangers
+    // MARK: Unauthenticated peers
 
-    @Test func `no kind of packet from a stranger is answered to where it came from`() throws {
+    @Test func `no packet from an unauthenticated peer gets a reply to its source`() throws {
         let network = VirtualNetwork(seed: 45, count: 2)
         try network.form()
         let outsider = NodeKey(
@@ -241,7 +241,7 @@ import Testing
         #expect(!sentTo.contains(source))
     }
 
-    @Test func `what one member's unknown lives say takes no more room than it may`() throws {
+    @Test func `packets from a member's unknown instances take bounded memory`() throws {
         let (network, _) = try cluster(seed: 46)
         let payload = GossipMessage.application([UInt8](repeating: 1, count: 1_000)[...]).encoded
         for instance in 0..<(3 * PeerSession.pendingMax) {

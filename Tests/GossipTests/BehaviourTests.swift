@@ -5,7 +5,6 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// What many memberships do together, over seeded networks.
 @Suite struct BehaviourTests {
     // MARK: Joining
 
@@ -21,7 +20,7 @@ import Testing
         #expect(network.machines.dropFirst().allSatisfy { $0.notes.joinedAt != nil })
     }
 
-    @Test func `a newcomer does not tell on what it was shown`() throws {
+    @Test func `a joiner does not gossip the member list that it received`() throws {
         let network = VirtualNetwork(seed: 5, count: 12)
         try network.bootstrap()
         let token = try network.token()
@@ -33,12 +32,12 @@ import Testing
         #expect(network.machines[11].membership?.disseminator.isEmpty == true)
     }
 
-    @Test func `any member lets others in, and any seed that lives will do`() throws {
+    @Test func `any member admits joiners, and any live seed will do`() throws {
         let network = VirtualNetwork(seed: 5, count: 5)
         try network.bootstrap()
         try network.join(1, by: network.token())
         network.run(for: .seconds(2))
-        // The founder invites, the other one admits; the first seed does not exist.
+        // Node 0 issues the token, and node 1 admits; the first seed does not exist.
         try network.join(2, by: network.token(), seeds: [4, 1])
         network.run(for: .seconds(8))
         try network.join(3, by: network.token(from: 2), seeds: [2])
@@ -46,7 +45,7 @@ import Testing
         #expect(network.allSee(0..<4))
     }
 
-    @Test func `a lost join request is said again`() throws {
+    @Test func `a lost join request is retried`() throws {
         let network = VirtualNetwork(seed: 6, count: 2)
         try network.bootstrap()
         network.isOpen = { _, _, _ in false }
@@ -57,7 +56,7 @@ import Testing
         #expect(network.allSee(0..<2))
     }
 
-    @Test func `an unreachable seed ends in an answer after bounded tries`() throws {
+    @Test func `a join with an unreachable seed fails after bounded retries`() throws {
         let network = VirtualNetwork(seed: 7, count: 2)
         try network.bootstrap()
         let token = try network.token()
@@ -91,16 +90,16 @@ import Testing
         #expect(network.machines[0].membership?.members.count == 1)
     }
 
-    /// Found by a soak: the news of an admission was lost, and who had let that node in was gone.
+    /// Found by a soak: the gossip of an admission was lost, and the joiner's sponsor was gone.
     @Test(arguments: [Duration.seconds(1), .seconds(120)])
-    func `a newcomer shows by itself who let it in, when nobody else is left to`(
+    func `a joiner presents its own admission when its sponsor is gone`(
         silence: Duration
     ) throws {
         let network = VirtualNetwork(seed: 31, count: 4)
         try network.bootstrap()
         for number in 1...2 { try network.join(number, by: network.token()) }
         network.run(for: .seconds(20))
-        // 0 and 3 hear each other, and so do 1 and 2.
+        // Only the pairs 0–3 and 1–2 are connected.
         network.isOpen = { from, to, _ in from + to == 3 }
         try network.join(3, by: network.token())
         network.run(for: silence)
@@ -112,8 +111,7 @@ import Testing
         #expect(network.allSee(1...3))
     }
 
-    @Test(.slow) func `a newcomer shows its nearest ancestors, and no more than have room`() throws
-    {
+    @Test(.slow) func `a joiner presents as many of its nearest ancestors as fit`() throws {
         let network = VirtualNetwork(seed: 32, count: 61)
         try network.bootstrap()
         for number in 1..<61 {
@@ -137,7 +135,7 @@ import Testing
         #expect(shown.count == admissions.count + 1)
     }
 
-    @Test func `so many admissions are read in an introduction, and not one more`() throws {
+    @Test func `an introduction may carry admissions up to the limit, and no more`() throws {
         let network = VirtualNetwork(seed: 34, count: 3)
         try network.form()
         let boot = try #require(network.machines[1].membership?.boot)
@@ -153,7 +151,7 @@ import Testing
         }
     }
 
-    @Test func `an introduction costs a signature or two beyond those that are true`() throws {
+    @Test func `a forged introduction costs at most two extra signature checks`() throws {
         let scheme = CountingSignatures()
         let network = VirtualNetwork(seed: 35, count: 3, scheme: scheme)
         try network.form()
@@ -173,12 +171,12 @@ import Testing
         let before = scheme.verified
         network.tell(
             0, .received(bytes, from: VirtualNetwork.address(2), via: .stream))
-        // The envelope, and whoever is said to have let it in.
+        // One check for the envelope, and one for the first forged admission.
         #expect(scheme.verified - before == 2)
         #expect(network.machines[0].notes.dropped["forged statement"] == 1)
     }
 
-    @Test func `who introduces itself speaks of nobody else`() throws {
+    @Test func `an introduction may not carry rumours about other nodes`() throws {
         let network = VirtualNetwork(seed: 33, count: 3)
         try network.form()
         let rumour = network.accusation(of: 2, incarnation: 1, by: 1)
@@ -191,7 +189,7 @@ import Testing
         #expect(network.state(of: 2, at: 0) == .alive)
     }
 
-    @Test func `so many strangers are answered in a second, and not one more`() throws {
+    @Test func `replies to unauthenticated peers are rate limited`() throws {
         let max = GossipConfiguration.unauthenticatedPerSecondMax
         let network = VirtualNetwork(seed: 10, count: 2)
         try network.bootstrap()
@@ -225,7 +223,7 @@ import Testing
         }
     }
 
-    @Test func `the local profile sees a kill in two seconds`() throws {
+    @Test func `the local profile detects a kill in two seconds`() throws {
         let network = VirtualNetwork(seed: 1, count: 3, profile: .local)
         try network.form()
         network.kill(2)
@@ -281,7 +279,7 @@ import Testing
 
     // MARK: Leaving and coming back
 
-    @Test func `who leaves is never seen as failed, not even by nodes that restart later`() throws {
+    @Test func `a node that left is never seen as failed, even after restarts`() throws {
         let network = VirtualNetwork(seed: 9, count: 6)
         try network.form()
         let begin = network.now
@@ -296,13 +294,13 @@ import Testing
         network.run(for: .seconds(60))
         for number in 0..<5 { #expect(network.state(of: 5, at: number) == .left) }
         #expect(network.deaths(of: [5], seenBy: 0..<5, since: begin) == 0)
-        // It may come back.
+        // A node that has left may come back.
         try network.start(5)
         network.run(for: .seconds(10)) { network.allSee(0..<6) }
         #expect(network.allSee(0..<6))
     }
 
-    @Test func `an older word does not call back who has left`() throws {
+    @Test func `an older alive message does not revive a node that left`() throws {
         let network = VirtualNetwork(seed: 10, count: 3)
         try network.form()
         let sender = try #require(network.machines[1].membership)
@@ -318,7 +316,7 @@ import Testing
         #expect(network.state(of: 2, at: 0) == .left)
     }
 
-    @Test func `a restart is seen at once, and what the node sees then is as quick as before`()
+    @Test func `a restart is seen at once, and the node detects failures as fast as before`()
         throws
     {
         let network = VirtualNetwork(seed: 11, count: 10)
@@ -334,7 +332,7 @@ import Testing
         #expect(taken < .seconds(12))
     }
 
-    @Test func `a short first word does not put off the question that a new life must answer`()
+    @Test func `a short first packet does not delay the challenge of a new instance`()
         throws
     {
         let network = VirtualNetwork(seed: 19, count: 10)
@@ -349,7 +347,7 @@ import Testing
         #expect(back < .milliseconds(100))
     }
 
-    @Test func `a restart without its rows outdoes what the node said before`() throws {
+    @Test func `a node that restarts without its rows supersedes its old alive message`() throws {
         let network = VirtualNetwork(seed: 12, count: 4)
         try network.form()
         for label in 0..<5 {
@@ -359,7 +357,7 @@ import Testing
         }
         network.run(for: .seconds(5))
         network.kill(2)
-        // The disk is as it was when the node was new: its own count is long outdated.
+        // Remove the node's own row, so that it restarts with a long outdated incarnation.
         let own = network.id(2).value.bytes
         for key in (network.machines[2].disk[.membership] ?? [:]).keys where key == [2] + own {
             network.machines[2].disk[.membership]?[key] = nil
@@ -388,8 +386,7 @@ import Testing
         #expect(network.deaths(of: 0..<20, seenBy: 0..<20, since: begin) == 0)
     }
 
-    @Test func `the own row is on disk before the first word, so that counts never repeat`() throws
-    {
+    @Test func `a node stores its own row before it sends, so incarnations never repeat`() throws {
         let network = VirtualNetwork(seed: 13, count: 2)
         try network.form()
         var incarnations: [UInt64] = []
@@ -401,7 +398,7 @@ import Testing
         #expect(incarnations == incarnations.sorted() && Set(incarnations).count == 3)
     }
 
-    // MARK: Views
+    // MARK: Member lists
 
     @Test(.slow) func `the same seed gives the same run`() throws {
         func run() throws -> [Int] {
@@ -419,7 +416,7 @@ import Testing
         #expect(first == second)
     }
 
-    @Test(.slow) func `views larger than a frame travel in pages, ancestors first`() throws {
+    @Test(.slow) func `member lists larger than a frame travel in pages, ancestors first`() throws {
         let network = VirtualNetwork(seed: 16, count: 3)
         try network.form()
         var membership = try #require(network.machines[0].membership)

@@ -70,12 +70,12 @@ enum Samples {
 
 @Suite struct CodecTests {
     @Test(arguments: Samples.messages.indices)
-    func `a message comes back byte for byte`(index: Int) throws {
+    func `a message round-trips byte for byte`(index: Int) throws {
         let bytes = Samples.messages[index].encoded
         #expect(try GossipMessage(decoding: bytes).encoded == bytes)
     }
 
-    // The payload for others is the rest of the message, whatever its length.
+    // Skip application messages: their payload has no length, so a truncated one is still valid.
     @Test(
         .slow,
         arguments: Samples.messages.indices.filter {
@@ -93,7 +93,7 @@ enum Samples {
     }
 
     @Test(.slow, arguments: Samples.messages.indices)
-    func `a damaged message is refused or read as what it then says`(index: Int) {
+    func `a damaged message is refused or decoded consistently`(index: Int) {
         let bytes = Samples.messages[index].encoded
         for position in bytes.indices {
             for bit in 0..<8 {
@@ -116,7 +116,7 @@ enum Samples {
         }
     }
 
-    @Test func `a count that the bytes can't hold is refused before anything is made`() {
+    @Test func `a count larger than the input is refused before any allocation`() {
         var writer = ByteWriter()
         writer.byte(GossipMessage.Kind.rumours.rawValue)
         writer.varint(UInt64(GossipMessage.rumoursMax))
@@ -131,7 +131,7 @@ enum Samples {
         }
     }
 
-    @Test func `the answer to a challenge is no larger than the challenge, nor that than a ping`() {
+    @Test func `an answer is no larger than its challenge, nor a challenge than a ping`() {
         let ping = GossipMessage.ping(number: 1, memberList: 1, []).encoded.count
         let challenge = GossipMessage.challenge(number: 1, boot: BootID(1)).encoded.count
         let answer = GossipMessage.challengeAnswer(number: 1, floor: 1).encoded.count
@@ -142,7 +142,7 @@ enum Samples {
         #expect(reply <= question)
     }
 
-    @Test func `a probe's rider is bounded, and none is left out`() throws {
+    @Test func `a probe's piggyback is bounded, and omitted when empty`() throws {
         func ping(_ sizeBytes: Int) -> GossipMessage {
             .ping(
                 number: 1, memberList: 2, Samples.rumours,
@@ -214,14 +214,14 @@ enum Samples {
     ]
 
     @Test(arguments: rows.indices)
-    func `metadata is within bounds, or it is not`(index: Int) {
+    func `metadata is checked against its bounds`(index: Int) {
         let row = MetadataTests.rows[index]
         var metadata = VirtualNetwork.metadata(1)
         row.change(&metadata)
         #expect(metadata.isWithinBounds == row.fits, "\(row.testDescription)")
     }
 
-    @Test func `fields of newer versions are passed over`() throws {
+    @Test func `fields of newer versions are skipped`() throws {
         var fields = ByteWriter()
         fields.field(1) { $0.string("n") }
         fields.field(99) { $0.string("from the future") }
@@ -230,7 +230,7 @@ enum Samples {
         #expect(try NodeMetadata(decoding: writer.bytes).name == "n")
     }
 
-    @Test func `a node with too much metadata does not start, nor take it up later`() throws {
+    @Test func `oversized metadata is refused at the start and in an update`() throws {
         let network = VirtualNetwork(seed: 1, count: 2)
         try network.form()
         var metadata = VirtualNetwork.metadata(1)

@@ -4,10 +4,10 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Two members are copied one after the other, each copy is believed while its original is cut off,
-/// and ends: both know each other by a copy's address then, and take each other for a former life.
+/// Two members each accept a short-lived duplicate of the other while the original is cut off; each
+/// then has the wrong address for the other, and takes it for a former instance.
 @Suite struct CopiedTwiceTests {
-    /// So many members; machine 5 is empty, and gets the copies.
+    /// A cluster of `count` members; machine 5 is empty, and runs the duplicates.
     private func cluster(of count: Int, seed: UInt64) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: 6)
         try network.bootstrap()
@@ -21,7 +21,7 @@ import Testing
 
     private typealias Disk = [DurableSpace: [[UInt8]: [UInt8]]]
 
-    /// A copy of a member's disk comes up while the member is cut off; one that stays believes it.
+    /// Runs a duplicate of `member` while the original is cut off, until `other` accepts it.
     private func copy(
         _ member: Int, _ disk: Disk, in network: VirtualNetwork, believedBy other: Int
     ) throws {
@@ -39,7 +39,7 @@ import Testing
         network.kill(5)
     }
 
-    /// Whether a member is alive in another one's eyes, at that machine's address.
+    /// Whether `observer` sees `member` alive at the address of machine `place`.
     private func knows(
         _ observer: Int, _ member: Int, at place: Int, in network: VirtualNetwork
     ) -> Bool {
@@ -61,7 +61,7 @@ import Testing
 
     /// Found with `simulate run --nodes 5 --tasks 200 --seed 31433`.
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
-    func `two that were displaced by copies in each other's eyes find each other by a third`(
+    func `two members displaced by duplicates find each other through a third`(
         seed: UInt64
     ) throws {
         let network = try cluster(of: 5, seed: seed)
@@ -71,7 +71,7 @@ import Testing
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
-    func `two that know each other by copies' addresses alone look where the other was`(
+    func `two members that know only duplicates' addresses try the former addresses`(
         seed: UInt64
     ) throws {
         let network = try cluster(of: 2, seed: seed)
@@ -81,7 +81,7 @@ import Testing
         expectReunion(0..<2, in: network)
     }
 
-    @Test func `a dead member's former places are asked so often and not more`() throws {
+    @Test func `probes of a dead member's former addresses are rate limited`() throws {
         let network = try cluster(of: 2, seed: 5)
         try copy(1, network.machines[1].disk, in: network, believedBy: 0)
         network.isOpen = { from, to, _ in from == to }
@@ -89,10 +89,10 @@ import Testing
         network.recorded = []
         network.run(for: .seconds(60))
         let asked = network.recorded?.count { $0.from == 0 && $0.to == 1 } ?? 0
-        // With each attempt to reconnect, which comes once a second or a quarter sooner.
+        // One packet per reconnect attempt, which comes every 0.75 to 1 second.
         #expect(asked > 0 && asked <= 80)
     }
-    @Test func `a former life that asks without end is answered so often and not more`() throws {
+    @Test func `replies to a former instance are rate limited`() throws {
         let network = try cluster(of: 2, seed: 6)
         let former = try #require(network.machines[1].membership?.boot)
         network.kill(1)

@@ -4,7 +4,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// What members say in datagrams is theirs alone.
+/// Only the receiver can read an encrypted datagram.
 @Suite struct DatagramCipherTests {
     private let alice = GossipBench.key(1)
     private let bob = GossipBench.key(2)
@@ -25,7 +25,7 @@ import Testing
         return try #require(encrypted)
     }
 
-    @Test func `the receiver reads what was said, and nobody else does`() throws {
+    @Test func `only the receiver can decrypt a payload`() throws {
         var cipher = DatagramCipher(scheme: Ed25519())
         let encrypted = try cover(secret, by: alice, for: bob)
         #expect(encrypted.count == secret.count + DatagramCipher.overheadSizeBytes)
@@ -33,12 +33,12 @@ import Testing
         #expect(cipher.decrypt(packet, of: alice.publicKey, for: bob) == secret)
         #expect(cipher.decrypt(packet, of: alice.publicKey, for: eve) == nil)
         #expect(cipher.decrypt(packet, of: bob.publicKey, for: eve) == nil)
-        // One veil serves a node whose key is renewed, too.
+        // One cipher also serves a node whose key has been rotated.
         #expect(cipher.decrypt(packet, of: alice.publicKey, for: bob) == secret)
         #expect(cipher.keyCount == 1)
     }
 
-    @Test func `an empty payload has a veil, and less than a veil is none`() throws {
+    @Test func `an empty payload has a tag, and less than a tag is refused`() throws {
         var cipher = DatagramCipher(scheme: Ed25519())
         let encrypted = try cover([], by: alice, for: bob)
         #expect(
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test func `every flipped bit of a veil is seen`() throws {
+    @Test func `every flipped bit of a ciphertext is detected`() throws {
         var cipher = DatagramCipher(scheme: Ed25519())
         let encrypted = try cover(secret, by: alice, for: bob)
         for bit in 0..<(8 * encrypted.count) {
@@ -62,7 +62,7 @@ import Testing
         }
     }
 
-    @Test func `no two packets are veiled alike, in either direction`() throws {
+    @Test func `no two packets encrypt alike, in either direction`() throws {
         var all: Set<[UInt8]> = []
         for counter in 1...3 as ClosedRange<UInt64> {
             for boot in 1...3 as ClosedRange<UInt64> {
@@ -75,19 +75,19 @@ import Testing
         #expect(all.count == 18)
     }
 
-    @Test func `a veil is read under its own counter, boot ID and sender alone`() throws {
+    @Test func `a ciphertext decrypts only with its own counter, boot ID and sender`() throws {
         var cipher = DatagramCipher(scheme: Ed25519())
         let encrypted = try cover(secret, by: alice, for: bob)
         let other = envelope(encrypted, by: alice, counter: 2)
         #expect(cipher.decrypt(other, of: alice.publicKey, for: bob) == nil)
-        // Sent back to where it came from.
+        // The packet is reflected back to its sender.
         let reflected = envelope(encrypted, by: bob, counter: 1)
         #expect(cipher.decrypt(reflected, of: bob.publicKey, for: alice) == nil)
     }
 
-    @Test func `a key with which everybody would have the same secret is refused`() {
+    @Test func `a key that gives everybody the same shared secret is refused`() {
         var cipher = DatagramCipher(scheme: Ed25519())
-        // The neutral element of the curve, and no point at all.
+        // The curve's neutral element, and bytes that are not a point on the curve.
         let neutral = PublicKey(bytes: [1] + Array(repeating: 0, count: 31))
         let none = PublicKey(bytes: Array(repeating: 2, count: 32))
         for key in [neutral, none] {
@@ -95,7 +95,7 @@ import Testing
         }
     }
 
-    @Test func `so many keys are kept, and no more`() {
+    @Test func `the key cache is bounded`() {
         var cipher = DatagramCipher(scheme: CheapSignatures())
         let own = NodeKey(seed: [UInt8](repeating: 1, count: 32), scheme: CheapSignatures())
         func meet(_ number: Int) {
@@ -111,7 +111,7 @@ import Testing
         #expect(cipher.keyCount == 1)
     }
 
-    @Test func `members hear each other, and the wire tells nothing`() throws {
+    @Test func `members communicate, and no plaintext is on the wire`() throws {
         let bench = GossipBench(seed: 31)
         try bench.form(2)
         bench.sent = []

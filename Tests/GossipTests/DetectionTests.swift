@@ -5,22 +5,22 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// How soon the dead are noticed, and how long the living may be silent; profile `lan`.
+/// How soon a dead node is detected, and how long a live node may be silent; profile `lan`.
 ///
-/// The two pull in opposite directions: what is asked is a death noticed by the first within six
-/// seconds and a silence of five seconds forgiven, with twenty members.
+/// The two goals conflict. With twenty members, the first node must detect a death within six
+/// seconds, and a silence of five seconds must be tolerated.
 @Suite struct DetectionTests {
     private func network(of count: Int, seed: UInt64) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: count)
         try network.form()
-        // Not always at the same place between two probes.
+        // Vary the phase within the probe interval.
         network.run(for: .milliseconds(Int64(seed * 137 % 1_000)))
         return network
     }
 
-    /// With a factor of three, five of these seeds take it for dead.
+    /// With a `suspicionFactor` of 3, five of these seeds declare the node dead.
     @Test(.slow, arguments: [4, 5, 12, 35, 48, 1, 2, 3] as [UInt64])
-    func `who stands still for five seconds is taken for dead by nobody, and blames nobody`(
+    func `a node frozen for five seconds is not declared dead, and declares nobody dead`(
         seed: UInt64
     ) throws {
         let network = try network(of: 20, seed: seed)
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...5 as ClosedRange<UInt64>)
-    func `a death that ends a stream is noticed without waiting for a turn`(seed: UInt64) throws {
+    func `a death that ends a stream is probed at once`(seed: UInt64) throws {
         let network = try network(of: 20, seed: seed)
         network.kill(19)
         network.tell(0, .streamEnded(network.id(19)))
@@ -55,14 +55,14 @@ import Testing
     }
 
     @Test(.slow, arguments: [Probes.activeMax, Probes.activeMax + 1])
-    func `streams that end together start so many probes and not one more`(count: Int) throws {
+    func `streams that end together start a bounded number of probes`(count: Int) throws {
         let network = try network(of: 20, seed: 1)
         network.recorded = []
         for number in 1...count { network.tell(0, .streamEnded(network.id(number))) }
         #expect(network.recorded?.map(\.to) == Array(1...Probes.activeMax))
     }
 
-    @Test func `streams that end start no probes while there is trouble`() throws {
+    @Test func `ended streams start no probes at an unhealthy or suspecting node`() throws {
         let network = try network(of: 6, seed: 1)
         let suspect = network.id(4)
         network.machines[0].membership?.failProbe(of: suspect)
@@ -72,8 +72,8 @@ import Testing
         #expect(network.recorded?.isEmpty == true)
     }
 
-    /// Its end moves into the past then, and nobody was late for it.
-    @Test func `a suspicion that others confirm late is no standstill`() throws {
+    /// Late confirmations move the deadline into the past, although the node did not stall.
+    @Test func `a suspicion that others confirm late does not count as a stall`() throws {
         let network = try network(of: 6, seed: 1)
         var membership = try #require(network.machines[0].membership)
         let (accused, other) = (network.id(4), network.id(3))
@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [(20, 6.0, 6.3), (40, 7.0, 7.3)])
-    func `a death is noticed in time by the first and by all, in the median`(
+    func `the median times until the first and all nodes detect a death are in bounds`(
         count: Int, first: Double, all: Double
     ) throws {
         let deaths = 1_000 / count
@@ -101,7 +101,7 @@ import Testing
         var lasts: [Double] = []
         let network = try network(of: count, seed: 1)
         for death in 0..<deaths {
-            // Not always at the same place between two probes.
+            // Vary the phase within the probe interval.
             network.run(for: .milliseconds(3_000 + death * 137 % 1_000))
             let begin = network.now
             let victim = 1 + death % (count - 1)

@@ -5,9 +5,8 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// A copy of a data directory runs elsewhere: the younger of the two stops, and nobody else suffers.
+/// When a copy of a data directory runs elsewhere, the duplicate stops, and no other node suffers.
 @Suite struct DuplicateNodeTests {
-    /// How the network is.
     struct Weather: CustomTestStringConvertible, Sendable {
         var testDescription: String
         var loss = 0.0
@@ -22,7 +21,7 @@ import Testing
                 testDescription: "foul", loss: 0.1, duplication: 0.3, delayMax: .milliseconds(30)),
             orderly,
         ]
-        /// Packets keep their order: a copy hears the original's question before the answer that ends it.
+        /// No reordering: the duplicate gets the original's question before the final reply.
         static let orderly = Weather(testDescription: "orderly", delayMax: .zero)
     }
 
@@ -50,7 +49,7 @@ import Testing
 
     private let members = [0, 1, 3, 4]
 
-    /// Whether all members believe in the original, and know where it is.
+    /// Whether all members accept the original, at its own address.
     private func keepsOriginal(_ network: VirtualNetwork) -> Bool {
         let boot = network.machines[2].membership?.boot
         return members.allSatisfy { number in
@@ -61,7 +60,7 @@ import Testing
         }
     }
 
-    /// Lets time pass and counts the moments in which a member looks elsewhere.
+    /// Runs the network, and counts the steps in which a member does not accept the original.
     private func lapses(_ network: VirtualNetwork, for duration: Duration) -> Int {
         var count = 0
         network.run(for: duration) {
@@ -83,7 +82,7 @@ import Testing
     }
 
     @Test(.slow, arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
-    func `a copy stops before any member has heard of it`(weather: Weather, seed: UInt64) throws {
+    func `a duplicate stops before any member accepts it`(weather: Weather, seed: UInt64) throws {
         let network = try cluster(seed: seed, in: weather)
         try startCopy(in: network)
         #expect(lapses(network, for: .seconds(20)) == 0)
@@ -94,7 +93,7 @@ import Testing
     }
 
     @Test(.slow, arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
-    func `members refuse a copy that can't reach the original, and it says nothing to them`(
+    func `members refuse a duplicate that can't reach the original, and drop its payloads`(
         weather: Weather, seed: UInt64
     ) throws {
         let network = try cluster(seed: seed, in: weather)
@@ -120,7 +119,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...8 as ClosedRange<UInt64>)
-    func `a copy that took over while the original stood still stops when it is back`(
+    func `a duplicate that took over from a frozen original stops when that thaws`(
         seed: UInt64
     ) throws {
         let network = try cluster(seed: seed)
@@ -136,7 +135,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [[0], [0, 1], [0, 1, 3], []], 1...3 as ClosedRange<UInt64>)
-    func `two that lived apart: the younger stops when they meet`(
+    func `after a partition heals, the younger of two instances stops`(
         side: [Int], seed: UInt64
     ) throws {
         let network = try cluster(seed: seed)
@@ -152,9 +151,9 @@ import Testing
     }
 
     @Test(arguments: 1...3 as ClosedRange<UInt64>)
-    func `a copy that only a part of the cluster hears is refused there, too`(seed: UInt64) throws {
+    func `a duplicate that reaches only part of the cluster is refused there`(seed: UInt64) throws {
         let network = try cluster(seed: seed)
-        // Machines 3 and 4 reach the copy, and the original not; all others reach everybody.
+        // Only machines 3 and 4 reach the duplicate; all other links are up.
         network.isOpen = { from, to, _ in
             let ends = [min(from, to), max(from, to)]
             return ends[1] != 5 || ends[0] == 3 || ends[0] == 4
@@ -169,7 +168,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...3 as ClosedRange<UInt64>)
-    func `members that restarted beside the copy can't make both stop`(seed: UInt64) throws {
+    func `members that restarted beside the duplicate can't make both stop`(seed: UInt64) throws {
         let network = try cluster(seed: seed)
         let group: Set<Int> = [0, 2]
         network.isOpen = { from, to, _ in group.contains(from) == group.contains(to) }
@@ -186,7 +185,7 @@ import Testing
         #expect(keepsOriginal(network))
     }
 
-    @Test func `who has lived longer stops when nobody keeps to it`() throws {
+    @Test func `the older instance stops when no member accepts it`() throws {
         let network = try cluster(seed: 5)
         network.isOpen = { from, to, _ in from != 5 && to != 5 }
         try startCopy(in: network)
@@ -201,7 +200,7 @@ import Testing
         #expect(keepsOriginal(network))
     }
 
-    @Test func `a lone node's copy stops when the original wakes up`() throws {
+    @Test func `a lone node's duplicate stops when the original thaws`() throws {
         let network = VirtualNetwork(seed: 6, count: 6)
         try network.bootstrap()
         network.run(for: .seconds(10))
@@ -217,7 +216,7 @@ import Testing
     }
 
     /// Found with `simulate run --nodes 3 --faults clone,…`.
-    @Test func `a copy that reaches nobody but the original's place stops for whoever is there`()
+    @Test func `a duplicate that reaches only the original's address yields to the node there`()
         throws
     {
         let network = try cluster(seed: 11)
@@ -227,7 +226,7 @@ import Testing
         network.kill(2)
         try startCopy(in: network)
         network.run(for: .seconds(120))
-        // The original's next life is the younger one, and all members keep to it.
+        // The restarted original is the younger instance, and all members accept it.
         try network.start(2)
         network.run(for: .seconds(10))
         expectYoungerStopped(network)
@@ -236,7 +235,7 @@ import Testing
     // MARK: Restarts
 
     @Test(.slow, arguments: [true, false], 1...6 as ClosedRange<UInt64>)
-    func `a restart is taken up within half a second, at another address too`(
+    func `a restart is accepted within half a second, at another address too`(
         isMoved: Bool, seed: UInt64
     ) throws {
         let network = try cluster(seed: seed)
@@ -262,7 +261,7 @@ import Testing
     }
 
     @Test(.slow, arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
-    func `restarts one upon the other, here and there, are never taken for clones`(
+    func `rapid restarts at changing addresses are never taken for duplicates`(
         weather: Weather, seed: UInt64
     ) throws {
         let network = try cluster(seed: seed, in: weather)
@@ -284,7 +283,7 @@ import Testing
 
     // MARK: Bounds and thieves
 
-    @Test func `the known life may answer until its time is up, and not later`() throws {
+    @Test func `the known instance may answer until its timeout, and no later`() throws {
         for (late, isKept) in [(Duration.zero, false), (.milliseconds(-1), true)] {
             let network = try cluster(seed: 7)
             network.isOpen = { from, to, _ in from != 2 && to != 2 }
@@ -315,7 +314,7 @@ import Testing
         }
     }
 
-    @Test func `inquiries are bounded, one for a node, and asked so often and not more`() {
+    @Test func `inquiries are bounded in number and retries, with one per node`() {
         var inquiries = Inquiries()
         func inquiry(_ number: Int) -> Inquiry {
             Inquiry(
@@ -343,7 +342,7 @@ import Testing
         #expect(inquiries[inquiry(1).node]?.due == .zero + .seconds(1))
     }
 
-    @Test func `a flood of questions in the node's own name is answered so often and not more`()
+    @Test func `replies to questions under the node's own key are rate limited`()
         throws
     {
         let network = try cluster(seed: 8)
@@ -368,9 +367,9 @@ import Testing
         network.kill(2)
         try network.start(2)
         network.run(for: .seconds(30))
-        // It speaks to the original alone, and says that it has lived for longer, which is true.
+        // The duplicate reaches only the original, and truthfully claims to be older.
         network.isOpen = { from, to, _ in (from != 5 && to != 5) || from == 2 || to == 2 }
-        // It is alone, and stops at the original's answer: the question before that must not be overtaken.
+        // No reordering: the duplicate must get the question before the reply that stops it.
         network.delayMax = .zero
         let original = network.machines[2].membership?.boot
         if let boot = original {
@@ -389,7 +388,7 @@ import Testing
         #expect(keepsOriginal(network))
     }
 
-    @Test func `nothing that was said about a clone can be said again`() throws {
+    @Test func `packets about a duplicate cannot be replayed`() throws {
         let network = try cluster(seed: 10)
         network.recorded = []
         network.isOpen = { from, to, _ in from + to != 7 || abs(from - to) != 3 }
@@ -400,7 +399,7 @@ import Testing
         expectYoungerStopped(network)
         let recording = network.recorded ?? []
         network.kill(5)
-        // The original ends, and comes back where the copy was: none of it is of use against it.
+        // The original restarts at the duplicate's address; the recorded packets must not stop it.
         network.kill(2)
         network.machines[5].disk = network.machines[2].disk
         network.machines[5].notes = VirtualNetwork.Notes()

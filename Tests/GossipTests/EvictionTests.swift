@@ -5,9 +5,9 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Who is shut out by the lock is heard by nobody any more, and comes back under no token.
+/// All members ignore an evicted node, and no token lets it join again.
 @Suite struct EvictionTests {
-    /// A cluster of machines 0…4 in which 0 and 1 vote; all know it.
+    /// A cluster of machines 0…4, all of which know that 0 and 1 are the voters.
     private func network(
         seed: UInt64 = 1, mutation: GossipMutation? = nil
     ) throws -> VirtualNetwork {
@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...10 as ClosedRange<UInt64>)
-    func `who is shut out is shown so by all, hears of it, and is silent`(seed: UInt64) throws {
+    func `an evicted node is shown so, learns of it, and goes silent`(seed: UInt64) throws {
         let network = try network(seed: seed)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         network.run(for: .seconds(3))
@@ -40,7 +40,7 @@ import Testing
         let sent = network.machines[3].packetsSent
         network.run(for: .seconds(60))
         #expect(network.machines[3].packetsSent == sent)
-        // It knows it after a restart, too, and so do the others.
+        // The evicted node and the others remember the eviction after a restart.
         for number in 0..<4 { network.kill(number) }
         for number in 0..<4 { try network.start(number) }
         #expect(network.machines[3].membership?.ownEviction != nil)
@@ -50,7 +50,7 @@ import Testing
         #expect(network.machines[3].packetsSent == sent)
     }
 
-    @Test func `views agree afterwards: nobody goes on exchanging them`() throws {
+    @Test func `member lists agree after an eviction, so exchanges stop`() throws {
         let network = try network()
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         network.run(for: .seconds(20))
@@ -58,7 +58,7 @@ import Testing
         #expect(Set(prints).count == 1 && prints.count == 4)
     }
 
-    @Test func `a copy of its key can do nothing`() throws {
+    @Test func `a copy of an evicted key can do nothing`() throws {
         let network = try network()
         let boot = try #require(network.machines[3].membership?.boot)
         network.kill(3)
@@ -75,7 +75,7 @@ import Testing
                 network.recorded = []
                 network.speak(as: 3, boot: boot, to: 2, message, via: channel)
                 let answers = (network.recorded ?? []).filter { $0.from == 2 && $0.to == 3 }
-                // On a stream it is told why, at most so often; a datagram gets no answer.
+                // A stream gets a rate-limited eviction notice; a datagram gets no answer.
                 #expect(answers.isEmpty || channel == .stream)
             }
         }
@@ -84,7 +84,7 @@ import Testing
         #expect(network.state(of: 1, at: 2) == .alive)
     }
 
-    @Test func `it can't join again under its key, with whatever token`() throws {
+    @Test func `an evicted key can't join again with any token`() throws {
         let network = try network()
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         network.run(for: .seconds(3))
@@ -96,7 +96,7 @@ import Testing
         #expect(everybody(network, sees: .evicted, of: 3))
     }
 
-    @Test func `its tokens are void`() throws {
+    @Test func `an evicted node's tokens are void`() throws {
         let network = try network()
         let token = try network.token(from: 3)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
@@ -106,7 +106,7 @@ import Testing
         #expect(network.machines[5].notes.refusal == .evictedInviter)
     }
 
-    @Test func `whom it has let in stays if it is named, and is out if it is not`() throws {
+    @Test func `nodes that an evicted node sponsored stay only if they are spared`() throws {
         let network = try network()
         try network.join(5, by: network.token(from: 4), seeds: [4])
         network.run(for: .seconds(5))
@@ -120,17 +120,17 @@ import Testing
         #expect(Set(cascade.nodes) == Set([3, 4, 5].map(network.id)) && cascade.spared.isEmpty)
         network.evict([3], by: 0, sparing: [], toldTo: [0, 1])
         network.run(for: .seconds(3))
-        // Who came by way of them has nobody to vouch for it.
+        // Nodes admitted through the evicted node, even indirectly, lose their admission.
         #expect(everybody(network, sees: .evicted, of: 4, among: [0, 1, 2]))
         #expect(everybody(network, sees: .evicted, of: 5, among: [0, 1, 2]))
         #expect(network.machines[2].membership?.ring?[network.id(5)] == nil)
     }
 
-    @Test func `whom a thief lets in by the old key is let in by nobody, however late they hear`()
+    @Test func `a node admitted by an evicted key is rejected by all, however late they learn`()
         throws
     {
         let network = try network()
-        // Machine 4 does not hear of the eviction, and neither does the thief.
+        // Neither machine 4 nor the thief learns of the eviction.
         let outside: Set = [3, 4, 6]
         network.isOpen = { from, to, _ in outside.contains(from) == outside.contains(to) }
         let token = try network.token(from: 3)
@@ -146,7 +146,7 @@ import Testing
         #expect(everybody(network, sees: nil, of: 6, among: [0, 1, 2]))
         #expect(network.machines[4].membership?.ring?[network.id(6)] == nil)
         #expect(network.allSee([0, 1, 2, 4]))
-        // It may come by another member's token, as anybody may.
+        // The rejected node may still join with another member's token.
         network.machines[6].disk = [:]
         try network.join(6, by: network.token(from: 0), seeds: [4])
         network.run(for: .seconds(20))
@@ -154,12 +154,12 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `who came too late to be spared is told, and knows it after a restart`(
+    func `a joiner too late to be spared is notified, and remembers it after a restart`(
         isHeardOf: Bool
     ) throws {
         let network = try network()
-        // The eviction names the guests of the moment in which it was asked for; one more comes while the
-        // lock agrees, or to a host that has not heard of it.
+        // The eviction spares the nodes sponsored when it was requested. One more joins while the
+        // lock commits, or through a sponsor that has not learned of the eviction.
         let token = try network.token(from: 3)
         if !isHeardOf {
             network.isOpen = { from, to, _ in [3, 5].contains(from) == [3, 5].contains(to) }
@@ -182,7 +182,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...30 as ClosedRange<UInt64>)
-    func `a disk that has lost its node's admission shuts nobody out`(seed: UInt64) throws {
+    func `a node whose disk lost its own admission does not count as evicted`(seed: UInt64) throws {
         let network = try network(seed: seed)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         network.run(for: .seconds(3))
@@ -199,12 +199,12 @@ import Testing
         #expect(network.machines[2].membership?.ownEviction == nil)
         network.run(for: .seconds(30))
         #expect(network.allSee([0, 1, 2, 4]))
-        // It has it back.
+        // The node has recovered its admission.
         #expect(network.machines[2].disk[space]?[key] != nil)
     }
 
     @Test(arguments: [false, true])
-    func `who was away learns it when it is back`(restarts: Bool) throws {
+    func `a node that was away learns of an eviction when it is back`(restarts: Bool) throws {
         let network = try network()
         if restarts {
             network.kill(2)
@@ -222,7 +222,7 @@ import Testing
         #expect(network.allSee([0, 1, 2, 4]))
     }
 
-    @Test func `who was shut out while it was away is told when it is back`() throws {
+    @Test func `a node evicted while it was away is notified when it is back`() throws {
         let network = try network()
         network.kill(3)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
@@ -235,8 +235,8 @@ import Testing
         #expect(network.machines[3].membership?.ownEviction != nil)
     }
 
-    /// Found by a soak: all others had heard of it from a voter that it did not know.
-    @Test func `who missed a change of voters, too, is told by a voter that it knows`() throws {
+    /// Found by a soak: the eviction was signed only by a voter that the evicted node did not know.
+    @Test func `an evicted node that missed a voter change is still notified`() throws {
         let network = try network()
         network.kill(3)
         network.tellVoters([1, 2])
@@ -248,8 +248,8 @@ import Testing
         #expect(network.machines[3].notes.isEvicted)
     }
 
-    /// Found by a soak: it was told where its node had been, and went on elsewhere.
-    @Test func `a copy of its disk is told, wherever it runs`() throws {
+    /// Found by a soak: the notice went to the node's old address, and the duplicate kept running.
+    @Test func `a copy of an evicted node's disk is notified, wherever it runs`() throws {
         let network = try network()
         network.kill(3)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
@@ -262,7 +262,7 @@ import Testing
         #expect(everybody(network, sees: .evicted, of: 3))
     }
 
-    @Test func `a newcomer knows it from its first view`() throws {
+    @Test func `a joiner learns of an eviction from its first member list`() throws {
         let network = try network()
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         network.run(for: .seconds(3))
@@ -273,10 +273,9 @@ import Testing
         #expect(network.state(of: 3, at: 5) == .evicted)
     }
 
-    // MARK: Who is believed
+    // MARK: Trusted signers
 
-    @Test func `a member that does not vote shuts out nobody, nor does a forged signature`() throws
-    {
+    @Test func `neither a non-voter nor a forged signature can evict a node`() throws {
         let network = try network()
         let boot = try #require(network.machines[2].membership?.boot)
         network.freeze(2)
@@ -288,14 +287,14 @@ import Testing
         network.speak(as: 2, boot: boot, to: 4, .rumours([.ringChange(certificate)]))
         #expect(network.machines[4].membership?.ringChanges.isEmpty == true)
         #expect(network.machines[4].notes.dropped["forged statement"] == 1)
-        // A voter may say so by way of anybody.
+        // Any member may relay a voter's certificate.
         certificate = network.certificate(
             of: network.eviction(of: [3], by: 1, sparing: [4]), signedBy: 1)
         network.speak(as: 2, boot: boot, to: 4, .rumours([.ringChange(certificate)]))
         #expect(network.machines[4].membership?.ringChanges.count == 1)
     }
 
-    @Test func `a newcomer believes any member that it is out itself, and nothing else`() throws {
+    @Test func `a joiner accepts only its own eviction from any member`() throws {
         let network = try network()
         try network.join(5, by: network.token(from: 3), seeds: [3])
         network.run(for: .seconds(5))
@@ -318,7 +317,7 @@ import Testing
         #expect(network.allSee([0, 1, 2, 4]))
     }
 
-    @Test func `who is told again and again why it is not heard is told so often and not more`()
+    @Test func `eviction notices are rate limited`()
         throws
     {
         let network = try network()
@@ -336,7 +335,6 @@ import Testing
 }
 
 extension VirtualNetwork {
-    /// Tells every machine who votes.
     func tellVoters(_ voters: [Int]) {
         for machine in machines { tell(machine.number, .voters(voters.map(id))) }
     }
@@ -353,7 +351,7 @@ extension VirtualNetwork {
                     author: id(author), time: wallTime)))
     }
 
-    /// The lock has agreed, and these voters' logs say so.
+    /// Delivers an eviction to `voters`, as if the lock had committed it.
     func evict(
         _ numbers: [Int], by author: Int, sparing spared: [Int], andSparing more: Int = 0,
         toldTo voters: [Int], isTold: Bool = true

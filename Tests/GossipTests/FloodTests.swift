@@ -5,11 +5,11 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// What floods can't do: silence others, fill disks, or make one node work for ever.
+/// Floods cannot silence other nodes, fill disks, or cause unbounded work.
 @Suite struct FloodTests {
     private let garbage = [UInt8](repeating: 0xA5, count: 300)
 
-    /// Whether node 1 can still make itself heard at node 0.
+    /// Whether a payload from node 1 still reaches node 0.
     private func isHeard(_ network: VirtualNetwork) -> Bool {
         network.machines[0].notes.delivered = []
         network.tell(1, .send(payload: [42], to: network.id(0), via: .stream))
@@ -17,7 +17,7 @@ import Testing
         return network.machines[0].notes.delivered.contains { $0.payload == [42] }
     }
 
-    @Test(.slow) func `datagrams that bear a member's address do not use up its streams`() throws {
+    @Test(.slow) func `spoofed datagrams do not use up a member's stream limit`() throws {
         let network = VirtualNetwork(seed: 1, count: 3)
         try network.form()
         let begin = network.now
@@ -33,7 +33,7 @@ import Testing
         #expect(network.deaths(of: 0..<3, seenBy: 0..<3, since: begin) == 0)
     }
 
-    @Test(.slow) func `datagrams from more addresses than are told apart do not stop streams`()
+    @Test(.slow) func `datagrams from more addresses than are tracked do not stop streams`()
         throws
     {
         let network = VirtualNetwork(seed: 2, count: 3)
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test(arguments: [0, 1, 10_000])
-    func `forged datagrams cost so many signatures in a second, and keep no member out`(excess: Int)
+    func `forged datagrams cost bounded signature checks, and block no member`(excess: Int)
         throws
     {
         let scheme = CountingSignatures()
@@ -62,7 +62,7 @@ import Testing
         var forged = network.packet(
             garbage, by: network.machines[1].key, boot: boot, counter: 1 << 40, to: 0,
             via: .datagram)
-        // The last byte of the veil's tag.
+        // The last byte of the encryption tag.
         forged[forged.count - Signature.sizeBytes - 1] ^= 1
         let before = scheme.verified
         for number in 0..<(GossipConfiguration.undecryptablePerSecondMax + excess) {
@@ -86,7 +86,7 @@ import Testing
         return (network, boot)
     }
 
-    @Test func `accusations are refuted so often in a second, and not once more`() throws {
+    @Test func `refutations of accusations are rate limited`() throws {
         let (network, boot) = try clusterWithThief(seed: 3, count: 3)
         let max = UInt64(GossipConfiguration.refutationsPerSecondMax)
         let before = try #require(network.machines[0].membership?.own.incarnation)
@@ -103,7 +103,7 @@ import Testing
         #expect(network.machines[0].membership?.own.incarnation == incarnation + 1)
     }
 
-    @Test(.slow) func `a member is accused without end, and lives`() throws {
+    @Test(.slow) func `a member that is accused endlessly stays alive`() throws {
         let (network, boot) = try clusterWithThief(seed: 4, count: 4)
         let begin = network.now
         for _ in 0..<3_000 {
@@ -117,7 +117,7 @@ import Testing
         #expect(network.deaths(of: 0..<3, seenBy: 0..<3, since: begin) == 0)
     }
 
-    @Test func `a member's word changes so often in a second, and the last one is learned`()
+    @Test func `a member's alive messages are rate limited, and the last one arrives`()
         throws
     {
         let network = VirtualNetwork(seed: 5, count: 4)
@@ -148,7 +148,7 @@ import Testing
         }
     }
 
-    @Test func `one member is shown the view so often in a second, and not once more`() throws {
+    @Test func `member list replies to one member are rate limited`() throws {
         let (network, boot) = try clusterWithThief(seed: 6, count: 3)
         network.recorded = []
         for _ in 0..<(5 * PeerSession.memberListsPerSecondMax) {
@@ -156,14 +156,14 @@ import Testing
         }
         let shown = network.recorded?.count { $0.from == 0 && $0.to == 2 && $0.channel == .stream }
         #expect(shown == PeerSession.memberListsPerSecondMax)
-        // The others do not suffer for it.
+        // Other members are unaffected.
         network.tell(0, .updateMetadata(VirtualNetwork.metadata(0, labels: ["new=1"])))
         network.run(for: .seconds(5))
         let member = network.machines[1].membership?.member(network.id(0))
         #expect(member?.metadata.labels == ["new=1"])
     }
 
-    @Test func `one member's questions are answered so often in a second`() throws {
+    @Test func `replies to one member's queries are rate limited`() throws {
         let (network, boot) = try clusterWithThief(seed: 7, count: 3)
         network.recorded = []
         for _ in 0..<(3 * PeerSession.questionsPerSecondMax) {

@@ -5,9 +5,9 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// The first probe between two members that have nothing to tell each other.
+/// A greeting is the first probe between two members that have no news for each other.
 @Suite struct GreetingTests {
-    /// A quiet cluster, and two members of it that have not heard from each other.
+    /// A quiet cluster, and two of its members that have not exchanged a packet yet.
     private struct Stage {
         let network = VirtualNetwork(seed: 21, count: 40)
         let (from, to): (Int, Int)
@@ -41,7 +41,7 @@ import Testing
             return try #require(bytes)
         }
 
-        /// What the receiver sends when these bytes come.
+        /// The packets that the receiver sends in reply to `bytes`.
         func answers(to bytes: [UInt8], from source: Int? = nil) -> [[UInt8]] {
             network.recorded = []
             network.tell(
@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    /// What makes a probe more than a greeting.
+    /// The differences that make a first probe more than a greeting.
     enum Difference: CaseIterable { case memberList, news, piggyback, boot, address }
 
     @Test(.slow, arguments: [20, 40, 100])
@@ -72,7 +72,7 @@ import Testing
         #expect(stage.answers(to: greeting).map(\.count) == [greeting.count])
         #expect(stage.believed == nil && !stage.isChallenged)
         #expect(stage.answers(to: greeting).isEmpty)
-        // A second one is none; and the first stays a replay when its life is believed.
+        // A second probe is challenged; the first remains a replay once the instance is verified.
         _ = stage.answers(to: try stage.probe())
         #expect(stage.isChallenged)
         stage.network.run(for: .milliseconds(10))
@@ -81,7 +81,7 @@ import Testing
     }
 
     @Test(.slow, arguments: Difference.allCases)
-    func `a first probe that says anything new is challenged`(difference: Difference) throws {
+    func `a first probe that carries anything new is challenged`(difference: Difference) throws {
         let stage = try Stage()
         _ = stage.answers(
             to: try stage.probe(differingIn: difference), from: difference == .address ? 39 : nil)

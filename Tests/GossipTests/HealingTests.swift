@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// How soon members believe in each other again once what kept them apart is over.
+/// How soon members see each other as alive again after a freeze or a partition.
 @Suite struct HealingTests {
     @Test(arguments: [3, 5, 40])
     func `a frozen node blames nobody when it wakes, and is back soon`(seconds: Int) throws {
@@ -23,9 +23,9 @@ import Testing
         }
     }
 
-    /// A node in bad health waits for up to nine seconds for an answer that was lost with its link.
+    /// An unhealthy node waits up to nine seconds for a reply that was lost with its link.
     @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
-    func `who was deaf or mute sees all others again within two seconds`(seed: UInt64) throws {
+    func `after a one-way cut a node sees all others within two seconds`(seed: UInt64) throws {
         for isDeaf in [true, false] {
             let network = VirtualNetwork(seed: seed, count: 20)
             try network.form()
@@ -36,7 +36,7 @@ import Testing
             }
             network.run(for: .seconds(15))
             #expect(network.deaths(of: 0..<19, seenBy: 0..<19, since: begin) == 0)
-            // Connections that failed meanwhile take their time.
+            // Streams stay down, since failed connections take time to reopen.
             network.isOpen = { from, to, channel in
                 channel == .datagram || from != 19 && to != 19
             }
@@ -59,7 +59,7 @@ import Testing
         #expect(taken < .seconds(10))
     }
 
-    @Test func `what was missed in a split is learned when it heals`() throws {
+    @Test func `changes missed in a split are learned when it heals`() throws {
         let network = VirtualNetwork(seed: 8, count: 8)
         try network.form()
         network.isOpen = { from, to, _ in (from < 4) == (to < 4) }
@@ -75,9 +75,9 @@ import Testing
         for number in rest { #expect(network.state(of: 1, at: number) == .left) }
     }
 
-    /// The rounds that run were drawn without it.
+    /// The current probe rounds were drawn while the node was considered dead.
     @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
-    func `who has come back and fails again is missed as soon as anybody`(seed: UInt64) throws {
+    func `a returned node's next failure is detected as quickly as any`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 20)
         try network.form()
         network.isOpen = { _, to, _ in to != 19 }

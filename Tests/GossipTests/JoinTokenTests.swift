@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Tokens are counted and taken back where they were made, and nowhere else.
+/// Only a join token's issuer counts its uses and revokes it.
 @Suite struct JoinTokenTests {
     /// A cluster of machines 0, 1 and 2; the others are outside.
     private func network(of count: Int, seed: UInt64 = 1) throws -> VirtualNetwork {
@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...20 as ClosedRange<UInt64>)
-    func `a token for two lets two of four in, whichever seeds they ask at once`(
+    func `a token for two admits two of four concurrent joiners, through any seeds`(
         seed: UInt64
     ) throws {
         let network = try network(of: 7, seed: seed)
@@ -35,7 +35,7 @@ import Testing
         #expect(status.uses == 2)
     }
 
-    @Test func `any seed lets nodes in by any member's token, by way of that member`() throws {
+    @Test func `any seed forwards a join to the token's issuer`() throws {
         let network = try network(of: 4)
         network.recorded = []
         try network.join(3, by: network.token(from: 2), seeds: [1])
@@ -48,7 +48,7 @@ import Testing
     }
 
     @Test
-    func `a node whose inviter is out of reach is not let in, and is told whose silence that is`()
+    func `a join whose issuer is unreachable is refused, with that as the reason`()
         throws
     {
         let network = try network(of: 4)
@@ -58,7 +58,7 @@ import Testing
         network.run(for: .seconds(60))
         #expect(!isMember(3, network))
         #expect(network.machines[3].notes.refusal == .inviterAsked)
-        // The token is as good as before.
+        // The token is still valid.
         network.isOpen = { _, _, _ in true }
         network.run(for: .seconds(20))
         try network.join(3, by: token, seeds: [0, 1])
@@ -66,8 +66,7 @@ import Testing
         #expect(isMember(3, network))
     }
 
-    @Test func `a token that was taken back lets nobody in, also after its maker's restart`() throws
-    {
+    @Test func `a revoked token admits nobody, also after its issuer's restart`() throws {
         let network = try network(of: 6)
         let token = try network.token(from: 1)
         try network.join(3, by: token, seeds: [1])
@@ -86,7 +85,7 @@ import Testing
         #expect(network.allSee([0, 1, 2, 3]))
     }
 
-    @Test func `uses are remembered over a restart, and by the others when the disk is lost`()
+    @Test func `token uses survive a restart, and are recovered from peers if lost`()
         throws
     {
         let network = try network(of: 6)
@@ -94,7 +93,7 @@ import Testing
         try network.join(3, by: token, seeds: [1])
         network.run(for: .seconds(10))
         network.kill(1)
-        // What the disk knew of the admission is gone; the token itself it still knows.
+        // Remove the admission from the issuer's disk, but keep the token.
         let row = network.id(3).value.bytes
         network.machines[1].disk[.membership]?[[1] + row] = nil
         try network.start(1)
@@ -104,7 +103,7 @@ import Testing
         #expect(network.machines[4].notes.refusal == .usedToken)
     }
 
-    @Test func `a node that asks again is let in by its first use`() throws {
+    @Test func `a joiner that retries does not need a second use of its token`() throws {
         let network = try network(of: 4)
         let token = try network.token(from: 1, uses: 1)
         // The answers get lost.
@@ -116,7 +115,7 @@ import Testing
         #expect(isMember(3, network))
     }
 
-    @Test func `a maker that knows nothing of a token lets nobody in by it`() throws {
+    @Test func `an issuer that has lost a token admits nobody with it`() throws {
         let network = try network(of: 4)
         let token = try network.token(from: 1)
         network.kill(1)
@@ -131,7 +130,7 @@ import Testing
 
     // MARK: Bounds
 
-    @Test func `so many tokens are kept, and not one more, until some expire`() throws {
+    @Test func `the number of tokens is bounded, until some expire`() throws {
         let network = try network(of: 3)
         var membership = try #require(network.machines[1].membership)
         for _ in 0..<TokenStore.tokensMax {
@@ -146,14 +145,14 @@ import Testing
         #expect(membership.tokenStatuses(at: later).count == 1)
     }
 
-    @Test func `a token is taken back by as much of its name as is its own`() throws {
+    @Test func `a token is revoked by a unique prefix of its name`() throws {
         let network = try network(of: 3)
         var membership = try #require(network.machines[1].membership)
         var names: [String] = []
         for _ in 0..<17 {
             names.append(try membership.issueToken(lifetime: .seconds(60), at: network.now).name)
         }
-        // Of seventeen, two begin with the same digit.
+        // Of seventeen names, at least two begin with the same hex digit.
         let firsts = Dictionary(grouping: names) { $0.prefix(1) }
         let shared = try #require(firsts.values.first { $0.count > 1 }?.first)
         #expect(throws: TokenFailure.ambiguous) {
@@ -167,7 +166,7 @@ import Testing
         #expect(revoked.map(\.record.name) == [names[0]])
     }
 
-    @Test func `a request to join is passed on by who knows its secret alone`() throws {
+    @Test func `a join request is forwarded only if it proves the token's secret`() throws {
         let network = try network(of: 4)
         var token = try network.token(from: 1)
         token.seed = [UInt8](repeating: 3, count: 32)
@@ -183,13 +182,13 @@ import Testing
     }
 
     @Test(arguments: [0, 1])
-    func `a request of the largest size is passed on, and no larger one read`(excess: Int) {
+    func `a request of the largest size is forwarded, and a larger one is refused`(excess: Int) {
         let size = GossipMessage.joinRequestSizeBytesMax + excess
         let message = GossipMessage.passedOn([UInt8](repeating: 1, count: size)[...])
         #expect(((try? GossipMessage(decoding: message.encoded)) == nil) == (excess == 1))
     }
 
-    @Test func `a node with the largest description joins by way of another seed`() throws {
+    @Test func `a node with the largest metadata joins through another seed`() throws {
         let network = try network(of: 4)
         try network.join(3, by: network.token(from: 2), seeds: [1])
         var membership = try #require(network.machines[3].membership)
@@ -209,7 +208,7 @@ import Testing
         #expect(sizes.allSatisfy { $0 <= GossipMessage.joinRequestSizeBytesMax })
     }
 
-    @Test func `what a member passes on that is no request changes nothing`() throws {
+    @Test func `forwarded bytes that are not a join request change nothing`() throws {
         let network = try network(of: 4)
         let boot = try #require(network.machines[2].membership?.boot)
         network.freeze(2)

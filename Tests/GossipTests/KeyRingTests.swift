@@ -34,8 +34,8 @@ import Testing
         return admission
     }
 
-    @Test func `a chain counts in whatever order it arrives`() {
-        // 0 invites 1, 1 invites 2 whom 0 admits, 2 invites 3, and so on.
+    @Test func `a chain of admissions is accepted in any order`() {
+        // Node n is admitted by node n - 1, with a token issued by node n - 2 (or 0).
         let chain = (1...40).map { admission(of: $0, by: $0 - 1, invitedBy: max($0 - 2, 0)) }
         var random = SeededGenerator(seed: 3)
         for order in [chain, chain.reversed(), chain.shuffled(using: &random)] {
@@ -79,7 +79,7 @@ import Testing
         #expect(ring[key(1).id] == nil && ring[key(2).id] == nil)
     }
 
-    @Test func `who lets in by another's token must prove that it is one`() {
+    @Test func `an admission by another member's token must prove that token`() {
         var ring = KeyRing(genesis: genesis, scheme: scheme)
         #expect(ring.add(admission(of: 1, by: 0, invitedBy: 0)) == .added)
         let genuine = admission(of: 2, by: 1, invitedBy: 0)
@@ -109,7 +109,7 @@ import Testing
 }
 
 @Suite struct TokenTests {
-    @Test func `a token's secret follows from the key, not from draws that others see`() throws {
+    @Test func `a token's secret derives from the key, not only from the generator`() throws {
         // Two nodes with one generator seed, as if an eavesdropper had computed its state.
         func seed(of number: Int) throws -> [UInt8] {
             let key = NodeKey(seed: [UInt8](repeating: UInt8(number), count: 32))
@@ -125,7 +125,7 @@ import Testing
         #expect(try seed(of: 1) == seed(of: 1))
     }
 
-    @Test func `no two tokens are alike, not even of two lives`() throws {
+    @Test func `no two tokens are alike, even across restarts`() throws {
         let network = VirtualNetwork(seed: 1, count: 1)
         try network.bootstrap()
         var seeds: Set<[UInt8]> = []
@@ -138,7 +138,7 @@ import Testing
         #expect(seeds.count == 6)
     }
 
-    @Test func `a token's secret never travels`() throws {
+    @Test func `a token's secret is never sent`() throws {
         let network = VirtualNetwork(seed: 2, count: 2)
         try network.bootstrap()
         network.recorded = []
@@ -160,7 +160,7 @@ import Testing
         "MGP1-aaaaaaaaaaaaaaaa", String(repeating: "a", count: 10_000),
         "mgp1-" + String(repeating: "a", count: 600),
     ])
-    func `what is no token is refused`(text: String) {
+    func `malformed token text is refused`(text: String) {
         #expect(JoinToken(text) == nil)
     }
 

@@ -5,15 +5,15 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Failures that other implementations are known for, each played through here.
+/// Reproduces failures that other implementations are known for.
 ///
 /// Mass restart, leaving and undecodable packets are in `BehaviourTests` and `ThiefTests`.
 @Suite struct KnownFailureTests {
-    /// memberlist#312: a view from before the death brings the dead member back, for hours.
-    @Test(.slow) func `an old view does not revive the dead`() throws {
+    /// memberlist#312: a member list from before a death revives the dead member, for hours.
+    @Test(.slow) func `an old member list does not revive the dead`() throws {
         let network = VirtualNetwork(seed: 1, count: 12)
         try network.form()
-        // Node 11 knows nothing of what follows.
+        // Node 11 misses everything that follows.
         network.isOpen = { from, to, _ in from != 11 && to != 11 }
         network.run(for: .seconds(2))
         network.freeze(11)
@@ -24,7 +24,7 @@ import Testing
         let begin = network.now
         network.isOpen = { _, _, _ in true }
         network.thaw(11)
-        // It tells everybody its old view, again and again, and a newcomer learns from it.
+        // Node 11 sends its stale member list to everybody, repeatedly.
         for _ in 0..<30 {
             for other in rest { tellOldMemberList(of: 11, to: other, in: network) }
             network.run(for: .seconds(1))
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test func `a newcomer does not bring back the dead of whom it is told`() throws {
+    @Test func `a joiner does not revive the dead members in its first list`() throws {
         let network = VirtualNetwork(seed: 2, count: 6)
         try network.bootstrap()
         for number in 1..<5 { try network.join(number, by: network.token()) }
@@ -75,13 +75,13 @@ import Testing
         }
     }
 
-    /// serf#605: after a long partition nobody tries any more; here nobody ever stops.
+    /// serf#605: after a long partition, nodes stop reconnecting; Magpie's nodes never stop.
     @Test(.slow) func `a partition of a week heals in seconds`() throws {
         let network = VirtualNetwork(seed: 3, count: 6)
         try network.form()
         network.isOpen = { from, to, _ in (from < 3) == (to < 3) }
         network.run(for: .seconds(60))
-        // The days between, in which only the attempts to reconnect matter: all processes leap.
+        // Skip a week by freezing all nodes; only the attempts to reconnect matter.
         for number in 0..<6 { network.freeze(number) }
         network.run(for: .seconds(7 * 86_400))
         for number in 0..<6 { network.thaw(number) }
@@ -104,11 +104,11 @@ import Testing
         #expect(taken < .seconds(10))
     }
 
-    /// memberlist#299: a storm of news must not hold up what the node itself has to say.
-    @Test(.slow) func `news does not starve what other parts of the node say`() throws {
+    /// memberlist#299: a gossip storm must not delay the node's application messages.
+    @Test(.slow) func `gossip does not starve application messages`() throws {
         let network = VirtualNetwork(seed: 5, count: 30)
         try network.form()
-        // Everybody has news at once, twice a second.
+        // Every node changes its metadata at once, twice a second.
         var sent = 0
         for round in 0..<40 {
             for number in 0..<30 {
@@ -129,11 +129,11 @@ import Testing
         }
     }
 
-    /// A gossiped "you are dead" is refuted, and nobody who answers is given up.
-    @Test func `a node that hears of its own death says that it lives`() throws {
+    /// A gossiped "you are dead" is refuted, and no node that answers stays dead.
+    @Test func `a node that is told of its own death refutes it`() throws {
         let network = VirtualNetwork(seed: 6, count: 5)
         try network.form()
-        // Deaf and dumb until all others have given it up.
+        // Cut node 2 off until all others have declared it dead.
         network.isOpen = { from, to, _ in from != 2 && to != 2 }
         let rest = [0, 1, 3, 4]
         network.run(for: .seconds(60)) { rest.allSatisfy { network.state(of: 2, at: $0) == .dead } }
@@ -146,7 +146,7 @@ import Testing
         #expect(network.machines[2].membership?.isMember == true)
     }
 
-    /// A node on an overloaded machine wakes late each time; it may take longer, but not for ever.
+    /// An overloaded node's timers always fire late; detection may take longer, but must end.
     @Test(arguments: [100, 200, 400])
     func `a node that is always late still finds the dead`(milliseconds: Int) throws {
         let network = VirtualNetwork(seed: 7, count: 3, profile: .local)
@@ -160,8 +160,8 @@ import Testing
         #expect(network.deaths(of: [1], seenBy: [0], since: begin) == 0)
     }
 
-    /// The inviter joined a moment ago, and the seed has not heard of it.
-    @Test func `a token of a member that the seed does not know yet is good in a moment`() throws {
+    /// The token's issuer joined a moment ago, and the seed has not learned of it.
+    @Test func `a token whose issuer the seed does not know yet works a moment later`() throws {
         let network = VirtualNetwork(seed: 8, count: 4)
         try network.bootstrap()
         try network.join(1, by: network.token())
@@ -182,13 +182,13 @@ import Testing
         #expect(network.allSee(0..<4))
     }
 
-    /// Found with `simulate soak`: the proof of an earlier life, delayed by a clogged link, shut the
-    /// living one out for ever.
-    @Test func `a late proof of an earlier life does not shut out the living one`() throws {
+    /// Found with `simulate soak`: an earlier instance's challenge answer, delayed by a clogged
+    /// link, locked the running instance out for ever.
+    @Test func `a late answer from an earlier instance does not displace the running one`() throws {
         let network = VirtualNetwork(seed: 10, count: 3)
         try network.form()
         network.kill(2)
-        // The next life is questioned, and its answer is held up.
+        // The next instance is challenged, and its answer is delayed.
         try network.start(2)
         network.run(for: .seconds(5)) {
             network.machines[0].membership?.sessions[network.id(2)]?.pending.isEmpty == false
@@ -214,7 +214,7 @@ import Testing
         #expect(network.allSee(0..<3))
     }
 
-    @Test func `a token whose inviter nobody knows is refused in the end`() throws {
+    @Test func `a token whose issuer nobody knows is eventually refused`() throws {
         let network = VirtualNetwork(seed: 9, count: 3)
         try network.bootstrap()
         try network.join(1, by: network.token())

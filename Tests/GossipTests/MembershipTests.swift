@@ -80,7 +80,7 @@ import Testing
         #expect(bench.seen[address(1)]?[id(4)]?.contains(.dead) != true)
     }
 
-    @Test func `a node that stood still blames nobody, and is found alive again`() throws {
+    @Test func `a frozen node blames nobody, and is found alive again`() throws {
         let bench = GossipBench(seed: 7)
         try bench.form(5)
         bench.seen = [:]
@@ -96,7 +96,7 @@ import Testing
 
     // MARK: Joining
 
-    @Test func `an expired token is refused, and so is one that nobody made`() throws {
+    @Test func `expired and forged tokens are refused`() throws {
         let bench = GossipBench(seed: 8)
         try bench.form(2)
         let expired = try bench.token(lifetime: .seconds(1))
@@ -113,7 +113,7 @@ import Testing
         #expect(bench.refusals[address(4)] == .badToken)
     }
 
-    @Test func `a token of another cluster is told to be that`() throws {
+    @Test func `a token of another cluster is refused with that reason`() throws {
         let bench = GossipBench(seed: 9)
         try bench.form(1)
         let other = GossipBench(seed: 10)
@@ -125,7 +125,7 @@ import Testing
         #expect(bench.refusals[address(3)] == .wrongCluster)
     }
 
-    @Test func `without an answer a join ends`() throws {
+    @Test func `a join without an answer times out`() throws {
         let bench = GossipBench(seed: 11)
         try bench.form(1)
         let token = try bench.token()
@@ -136,7 +136,7 @@ import Testing
         #expect(bench.unreachable == [address(3)])
     }
 
-    @Test func `a token's text comes back, and no damage passes`() throws {
+    @Test func `a token's text round-trips, and any damage is detected`() throws {
         let bench = GossipBench(seed: 12)
         try bench.form(1)
         let token = try bench.token()
@@ -200,7 +200,7 @@ import Testing
         #expect(bench.dropped["bad signature"] == 1)
     }
 
-    @Test func `a packet of an earlier life is inert`() throws {
+    @Test func `a packet of an earlier instance is ignored`() throws {
         let bench = GossipBench(seed: 15)
         try bench.form(2)
         bench.sent = []
@@ -219,7 +219,7 @@ import Testing
         #expect(bench.allSee([1, 2]))
     }
 
-    @Test func `a stranger gets no answer`() throws {
+    @Test func `an unauthenticated peer gets no answer`() throws {
         let bench = GossipBench(seed: 16)
         try bench.form(2)
         let cluster = try #require(bench.nodes[address(1)]?.clusterID)
@@ -233,7 +233,7 @@ import Testing
         bench.step(address(1), .received(bytes, from: address(99), via: .datagram))
         #expect(!bench.sent.contains { $0.to == address(99) })
         #expect(bench.dropped["unknown sender"] == 1)
-        // A flood of strangers makes one question to a member, not more.
+        // A flood from an unknown sender causes at most one query to a member.
         for counter in 2..<50 as Range<UInt64> {
             let more = Envelope.seal(
                 GossipMessage.ping(number: 1, memberList: 0, []).encoded, by: outsider,
@@ -285,7 +285,7 @@ import Testing
 }
 
 @Suite struct RumourQueueTests {
-    @Test func `the least told go first, told often enough they go, and the queue is bounded`() {
+    @Test func `the least sent rumours go first, expire after enough sends, and are bounded`() {
         var queue = RumourQueue()
         func rumour(_ number: Int) -> Rumour {
             .leave(

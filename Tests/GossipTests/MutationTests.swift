@@ -5,17 +5,17 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Known bugs of other implementations, put back one by one: the suite must be able to notice each.
+/// Reintroduces known bugs of other implementations one by one; the tests must detect each.
 @Suite(.slow) struct MutationTests {
     @Test(arguments: GossipMutation.allCases)
-    func `a known bug is noticed in its schedule, and without it nothing goes wrong`(
+    func `each known bug fails its scenario, which passes without the bug`(
         bug: GossipMutation
     ) throws {
         #expect(try problem(with: bug, isIn: false) == nil)
         #expect(try problem(with: bug, isIn: true) != nil, "\(bug) goes unnoticed")
     }
 
-    /// What goes wrong in the schedule of a bug, with the bug or without it.
+    /// Runs a bug's scenario with or without the bug, and returns the problem, if any.
     private func problem(with bug: GossipMutation, isIn: Bool) throws -> String? {
         let network = VirtualNetwork(seed: 5, count: 5, mutation: isIn ? bug : nil)
         try network.form()
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    /// A thief sends three copies of its accusation while the member pauses for less than a suspicion lasts.
+    /// A thief sends its accusation three times while the member freezes for less than the timeout.
     private func repeatedAccusation(_ network: VirtualNetwork) throws -> String? {
         let thief = try #require(network.machines[4].membership)
         let incarnation = try #require(thief.member(network.id(2))).incarnation
@@ -54,7 +54,7 @@ import Testing
         return deaths == 0 ? nil : "one key has made a member dead"
     }
 
-    /// A member that does not vote says that another one is shut out.
+    /// A non-voter signs another member's eviction.
     private func lieOnEviction(_ network: VirtualNetwork) throws -> String? {
         network.tellVoters([0])
         let boot = try #require(network.machines[4].membership?.boot)
@@ -65,20 +65,20 @@ import Testing
         return network.state(of: 2, at: 1) == .evicted ? "a member shuts out another one" : nil
     }
 
-    /// A node that was shut out, and has not heard of it, goes on speaking.
+    /// An evicted node that has not learned of its eviction keeps sending.
     private func thiefOfAnEvictedKey(_ network: VirtualNetwork) throws -> String? {
         network.tellVoters([0])
         network.evict([4], by: 0, sparing: [], toldTo: [0], isTold: false)
         network.run(for: .seconds(1))
         network.machines[1].notes.delivered = []
-        // Long enough to be asked for a proof of life.
+        // The payload is long enough to trigger a challenge.
         let payload = [UInt8](repeating: 1, count: 100)
         network.tell(4, .send(payload: payload, to: network.id(1), via: .datagram))
         network.run(for: .milliseconds(500))
         return network.machines[1].notes.delivered.isEmpty ? nil : "a thief is heard"
     }
 
-    /// All processes end; one comes back long before the others.
+    /// All daemons are killed, and one restarts long before the others.
     private func massRestart(_ network: VirtualNetwork) throws -> String? {
         for number in 0..<5 { network.kill(number) }
         network.run(for: .seconds(5))
@@ -89,7 +89,7 @@ import Testing
         return network.allSee(0..<5) ? nil : "live nodes are seen dead"
     }
 
-    /// A member dies; views that still hold its last word go round.
+    /// A member dies, and member lists with its last alive message keep circulating.
     private func death(_ network: VirtualNetwork) -> String? {
         network.kill(4)
         network.run(for: .seconds(60))
@@ -104,7 +104,7 @@ import Testing
         return isRevived ? "the dead come back" : nil
     }
 
-    /// Two strangers show one token for a single use at two members that do not hear each other.
+    /// Two joiners present one single-use token to two members that cannot reach each other.
     private func leakedToken(_ bug: GossipMutation?) throws -> String? {
         let network = VirtualNetwork(seed: 6, count: 5, mutation: bug)
         try network.bootstrap()
@@ -130,7 +130,7 @@ import Testing
         return (0..<4).allSatisfy { network.state(of: 4, at: $0) == .left } ? nil : "not seen left"
     }
 
-    /// Everybody has news, and something of its own to say.
+    /// All nodes gossip changes while node 0 sends application messages.
     private func news(_ network: VirtualNetwork) -> String? {
         var sent = 0
         for round in 0..<10 {
@@ -161,7 +161,7 @@ import Testing
         return network.allSee(0..<5) ? nil : "the halves stay apart"
     }
 
-    /// A member says something that nobody can read, and is gone.
+    /// A member sends an undecodable packet, and dies.
     private func garbage(_ network: VirtualNetwork) -> String? {
         guard let boot = network.machines[4].membership?.boot else { return "no boot" }
         network.kill(4)
@@ -191,8 +191,8 @@ import Testing
         return isKept ? nil : "the copy has shut out the original"
     }
 
-    /// One of the two answers of the original to a member is late: it arrives when the node has
-    /// moved to where its copy was.
+    /// The original's answer to a member is delayed until the node has moved to its duplicate's
+    /// address.
     private func lateAnswer(_ network: VirtualNetwork) throws -> String? {
         try startCopy(in: network)
         let hasLink = network.isOpen
@@ -223,7 +223,7 @@ import Testing
         return believed == boot ? nil : "a node that has moved is refused"
     }
 
-    /// A thief of a member's key says that another member is a clone.
+    /// A thief of a member's key claims that another member is a duplicate.
     private func lie(_ network: VirtualNetwork) -> String? {
         guard let boot = network.machines[3].membership?.boot,
             let victim = network.machines[2].membership?.boot
@@ -236,7 +236,7 @@ import Testing
         return network.machines[2].notes.original == nil ? nil : "a member has stopped another one"
     }
 
-    /// A member is cut off until all others have given it up, and hears of that.
+    /// A member is cut off until all others declare it dead, and then learns of that.
     private func silence(_ network: VirtualNetwork) -> String? {
         network.isOpen = { from, to, _ in from != 2 && to != 2 }
         let rest = [0, 1, 3, 4]

@@ -17,7 +17,7 @@ import Testing
         network.run(for: .seconds(10))
         let (failed, begin) = (network.failedCount, network.now)
         network.run(for: .seconds(10))
-        // More than is required: these seeds show no failure during the loss either.
+        // Stricter than required: these seeds show no failure during the loss either.
         #expect(network.deaths(of: all, seenBy: all, since: start) == 0)
         return failed + network.deaths(of: all, seenBy: all, since: begin)
     }
@@ -35,7 +35,7 @@ import Testing
     }
 
     /// Each cost is twice what real daemons were measured to need on two slow cores.
-    @Test(.slow) func `two hundred nodes on two cores do the same`() throws {
+    @Test(.slow) func `two hundred nodes on two cores also recover from loss`() throws {
         let network = VirtualNetwork(seed: 1, count: 200)
         try network.startFormed()
         network.processors = Processors(
@@ -46,7 +46,7 @@ import Testing
         #expect(failuresAfterLoss(in: network) == 0)
     }
 
-    /// Node 0's probes of some members fail and are answered late; then it probes one that is gone.
+    /// Node 0's probes of some members time out and get late replies; then it probes a dead member.
     @Test(arguments: [(1, true), (2, false)])
     func `a node sends a single ping once two members have replied late`(
         lateCount: Int, asksForHelp: Bool
@@ -74,7 +74,7 @@ import Testing
         #expect((asksForHelp ? 7...20 : 1...1).contains(sent))
     }
 
-    /// In a queue of more than eight seconds every answer expires.
+    /// With a backlog of more than eight seconds, every answer expires.
     @Test func `an expired answer to a challenge causes no new challenge`() throws {
         let network = VirtualNetwork(seed: 1, count: 3)
         try network.startFormed()

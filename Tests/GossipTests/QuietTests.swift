@@ -5,7 +5,6 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// What members that agree say to each other, and what they spare.
 @Suite struct QuietTests {
     @Test func `an idle cluster is quiet`() throws {
         let network = VirtualNetwork(seed: 14, count: 20)
@@ -21,19 +20,19 @@ import Testing
         }
     }
 
-    @Test func `each probe brings the riders of both`() throws {
+    @Test func `each probe carries the piggyback payloads of both sides`() throws {
         let network = VirtualNetwork(seed: 17, count: 2)
         try network.form(settling: .seconds(5))
         for number in 0..<2 { network.machines[number].membership?.piggyback = [UInt8(number), 9] }
         network.run(for: .seconds(10))
         let heard = network.machines[0].notes.piggybacks.filter { $0.from == network.id(1) }
         #expect(heard.allSatisfy { $0.piggyback == [1, 9] })
-        // One probe a second in each direction; those of the first second may have had no rider yet.
+        // One probe a second in each direction; the first second's may have no piggyback yet.
         #expect(heard.count { $0.isAnswer } >= 9)
         #expect(heard.count { !$0.isAnswer } >= 9)
     }
 
-    @Test(.slow) func `members that agree spare each other whole views, but not for ever`() throws {
+    @Test(.slow) func `members that agree skip most member list exchanges, but not all`() throws {
         let network = VirtualNetwork(seed: 18, count: 4)
         try network.form(settling: .seconds(60))
         func frames(within time: Duration) -> Int {
@@ -41,7 +40,7 @@ import Testing
             network.run(for: time)
             return (network.recorded ?? []).count { $0.channel == .stream }
         }
-        // 30 s between exchanges, with a quarter more or less; every tenth takes place, and is answered.
+        // An exchange is due every 30 s ± 25 %; every tenth takes place, and is answered.
         let count = frames(within: .seconds(3_000))
         #expect((4 * 2 * 8...4 * 2 * 12).contains(count))
     }

@@ -5,11 +5,11 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Many that join at once: their hosts tell them of each other, and nobody gossips about them to them.
+/// When many nodes join at once, their sponsors inform them of each other, instead of gossip.
 @Suite struct RecentJoinerTests {
-    /// Lets machines join at once, each by one of the first `sponsors`.
+    /// Joins machines at once, each through one of the first `sponsors` machines.
     ///
-    /// - Returns: How long after the last request all lists are full.
+    /// - Returns: The time from the last request until all member lists are complete.
     private func joinAtOnce(
         _ network: VirtualNetwork, sponsors: Int, within spread: Duration = .milliseconds(100)
     ) throws -> Duration {
@@ -34,27 +34,27 @@ import Testing
     }
 
     @Test(.slow, arguments: [1, 3, 10])
-    func `many that join at once all know each other a moment later`(sponsors: Int) throws {
+    func `nodes that join at once all know each other a moment later`(sponsors: Int) throws {
         var times: [Duration] = []
         for seed in 1...10 {
             let network = VirtualNetwork(seed: UInt64(seed), count: 40)
             times.append(try joinAtOnce(network, sponsors: sponsors))
-            // An epidemic about each newcomer takes four times as many.
+            // Gossiping about each joiner would take four times as many packets.
             #expect((network.recorded?.count ?? 0) <= 40 * 30, "seed \(seed)")
         }
         times.sort()
         #expect(times[5] <= .milliseconds(500))
-        // Hosts gossip among each other, and what a host misses its guests do, too.
+        // Sponsors gossip among themselves, and joiners miss whatever their sponsor misses.
         #expect(times[9] <= .seconds(5))
     }
 
-    @Test(.slow) func `more than hosts look after are told by everybody`() throws {
+    @Test(.slow) func `joiners beyond the sponsors' limit rely on gossip`() throws {
         let network = VirtualNetwork(
             seed: 1, count: 3 + 2 * GossipConfiguration.recentJoinersMax)
         #expect(try joinAtOnce(network, sponsors: 3) <= .seconds(10))
     }
 
-    @Test func `a newcomer may let in the next at once`() throws {
+    @Test func `a joiner may sponsor the next at once`() throws {
         let network = VirtualNetwork(seed: 2, count: 20)
         try network.bootstrap()
         for number in 1..<20 {
@@ -65,7 +65,7 @@ import Testing
         #expect(time <= .seconds(5))
     }
 
-    @Test(.slow) func `newcomers find each other when their host ends at once`() throws {
+    @Test(.slow) func `joiners find each other when their sponsor dies at once`() throws {
         for seed in 1...10 {
             let network = VirtualNetwork(seed: UInt64(seed), count: 20)
             try network.bootstrap()
@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    // MARK: What a host keeps
+    // MARK: A sponsor's state
 
     private func node(_ number: Int) -> NodeID {
         VirtualNetwork(seed: 1, count: number + 1).id(number)
@@ -90,7 +90,7 @@ import Testing
         .leave(LeaveStatement(subject: node(0), incarnation: UInt64(incarnation)))
     }
 
-    @Test func `a guest is told what is news since it came, and once`() {
+    @Test func `a joiner is sent the news since its join, once`() {
         var joiners = RecentJoiners()
         let (now, end) = (Instant.zero + .seconds(1), Instant.zero + .seconds(9))
         joiners.keep(leaveMessage(0), tellAt: now, atLatest: now)
@@ -110,7 +110,7 @@ import Testing
         #expect(joiners.due == nil && !joiners.hasSponsor(node(1), at: end))
     }
 
-    @Test func `news that keeps coming puts off the telling, up to the first one's latest time`() {
+    @Test func `more news delays sending, up to the first rumour's deadline`() {
         var joiners = RecentJoiners()
         let now = Instant.zero + .seconds(1)
         joiners.welcome(node(1), until: now + .seconds(9), at: now)
@@ -123,7 +123,7 @@ import Testing
         }
     }
 
-    @Test func `hosts look after so many newcomers, and with one more all are told by everybody`() {
+    @Test func `one joiner beyond the sponsors' limit switches all to ordinary gossip`() {
         var joiners = RecentJoiners()
         let (now, end) = (Instant.zero + .seconds(1), Instant.zero + .seconds(9))
         let network = VirtualNetwork(seed: 1, count: GossipConfiguration.recentJoinersMax + 1)
@@ -141,7 +141,7 @@ import Testing
         #expect(joiners.hasSponsor(network.id(0), at: end), "the others have had their time")
     }
 
-    @Test func `so much news is kept for guests, and not one rumour more`() {
+    @Test func `the news kept for joiners is bounded`() {
         var joiners = RecentJoiners()
         let (now, end) = (Instant.zero + .seconds(1), Instant.zero + .seconds(9))
         joiners.welcome(node(1), until: end, at: now)

@@ -5,9 +5,9 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// A node gets another key and stays who it is; the one before is worth nothing.
+/// Key rotation: a node gets a new key and keeps its ID, and the old key becomes useless.
 @Suite struct RotationTests {
-    /// A cluster of machines 0…4 in which 0 and 1 vote; 3 has let in 4.
+    /// A cluster of machines 0…4 in which 0 and 1 vote; 3 has sponsored 4.
     private func network(seed: UInt64 = 1) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: 7)
         try network.bootstrap()
@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...10 as ClosedRange<UInt64>, [0, 1, 3])
-    func `a renewed node stays a member, and nobody is taken for dead`(
+    func `a node that rotates its key stays a member, and nobody is declared dead`(
         seed: UInt64, number: Int
     ) throws {
         let network = try network(seed: seed)
@@ -44,7 +44,7 @@ import Testing
         }
         let prints = (0..<5).compactMap { network.machines[$0].membership?.fingerprint }
         #expect(Set(prints).count == 1)
-        // Once more, and after restarts.
+        // Rotate once more, and restart all nodes.
         try network.renew(number)
         network.run(for: .seconds(10))
         for machine in 0..<5 { network.kill(machine) }
@@ -54,7 +54,7 @@ import Testing
         #expect(network.machines[number].membership?.keySerial == 2)
     }
 
-    @Test func `the retired key says nothing that anybody hears`() throws {
+    @Test func `packets under a retired key are dropped`() throws {
         let network = try network()
         let boot = try #require(network.machines[3].membership?.boot)
         let thief = network.machines[3].key
@@ -71,7 +71,7 @@ import Testing
         #expect(network.machines[2].notes.dropped["retired key"] == 2)
     }
 
-    @Test func `what was said under a retired key is no forgery, and counts for nothing`() throws {
+    @Test func `a statement under a retired key is ignored, but is no forgery`() throws {
         let network = try network()
         let boot = try #require(network.machines[2].membership?.boot)
         let retired = network.machines[3].key
@@ -92,12 +92,12 @@ import Testing
         network.machines[0].notes.dropped = [:]
         network.speak(as: 2, boot: boot, to: 0, .rumours([accusation, .leave(leaveMessage)]))
         #expect(network.state(of: 1, at: 0) == .alive)
-        // What comes after it is read.
+        // The next rumour in the same message is still processed.
         #expect(network.state(of: 2, at: 0) == .left)
         #expect(network.machines[0].notes.dropped["forged statement"] == nil)
     }
 
-    @Test func `newcomers believe a renewed node in whom it suspects`() throws {
+    @Test func `joiners accept the accusations of a node that has rotated its key`() throws {
         let network = try network()
         network.kill(4)
         network.run(for: .seconds(60)) { network.state(of: 4, at: 3) == .dead }
@@ -109,7 +109,7 @@ import Testing
         #expect(network.machines[5].notes.dropped["forged statement"] == nil)
     }
 
-    @Test func `whom the retired key lets in afterwards is let in by nobody`() throws {
+    @Test func `a later admission by the retired key is void`() throws {
         let network = try network()
         let thief = network.machines[3].key
         try network.renew(3)
@@ -130,11 +130,11 @@ import Testing
         var copy = ring
         #expect(copy.add(admission) == .void)
         #expect(copy[joiner.id] == nil)
-        // Whom it has let in before stays.
+        // A node that the key admitted before the rotation stays.
         #expect(copy[network.id(4)] != nil)
     }
 
-    @Test func `a token that was made before is as good as it was`() throws {
+    @Test func `a token issued before a rotation stays valid`() throws {
         let network = try network()
         let token = try network.token(from: 3)
         try network.renew(3)
@@ -147,7 +147,7 @@ import Testing
         #expect(network.allSee(0..<7))
     }
 
-    @Test func `who missed the answer of a renewed host is let in by way of any seed`() throws {
+    @Test func `a joiner that missed its rotated sponsor's reply joins through any seed`() throws {
         let network = try network()
         try network.renew(3)
         network.run(for: .seconds(5))
@@ -162,7 +162,7 @@ import Testing
         #expect(network.allSee(0..<6))
     }
 
-    @Test func `a thief that asks to join under the retired key is shown nothing`() throws {
+    @Test func `a join under the retired key is refused`() throws {
         let network = try network()
         let thief = network.machines[3].key
         try network.renew(3)
@@ -177,7 +177,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `of two, the other one learns the new key from the node itself`(isAway: Bool) throws {
+    func `of two nodes, one learns the new key from the other`(isAway: Bool) throws {
         let network = VirtualNetwork(seed: 3, count: 2)
         try network.form()
         network.tellVoters([0])
@@ -196,7 +196,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `two that have renewed their keys unheard by each other find each other again`(
+    func `two nodes that rotated their keys while apart find each other again`(
         isRestarted: Bool
     ) throws {
         let network = VirtualNetwork(seed: 8, count: 2)
@@ -224,13 +224,13 @@ import Testing
 
     // MARK: Crashes and races
 
-    /// Where the process ends, and what its disk knows by then.
+    /// The step of the rotation at which the daemon crashes.
     enum Crash: CaseIterable {
         case beforeTheLockAgrees, beforeItHears, beforeTheKeyIsKept
     }
 
     @Test(arguments: Crash.allCases)
-    func `a crash leaves one of both keys, and the node comes back by it`(crash: Crash) throws {
+    func `a node recovers from a crash with one of its two keys`(crash: Crash) throws {
         let network = try network()
         let change = try network.planRotation(of: 3)
         if crash == .beforeTheKeyIsKept {
@@ -249,13 +249,13 @@ import Testing
         #expect(network.machines[3].notes.keysRenewed > 0 || crash == .beforeTheLockAgrees)
     }
 
-    @Test func `who starts in the midst of a renewal lets nobody in by the old key`() throws {
+    @Test func `a node that restarts during a rotation admits nobody with the old key`() throws {
         let network = try network()
         let change = try network.planRotation(of: 3)
         network.kill(3)
         network.agree(on: change, toldTo: [0, 1])
         network.run(for: .seconds(3))
-        // It has not heard of it when somebody wants to join.
+        // The node has not learned of the committed rotation when a joiner arrives.
         network.isOpen = { from, to, _ in [3, 5].contains(from) == [3, 5].contains(to) }
         try network.start(3)
         try network.join(5, by: network.token(from: 3), seeds: [3])
@@ -267,7 +267,7 @@ import Testing
         #expect(network.machines[3].notes.keysRenewed > 0)
     }
 
-    @Test func `whichever of its writes a crash leaves, a renewed node stays who it is`() throws {
+    @Test func `a node keeps its ID whichever writes of a rotation survive a crash`() throws {
         let network = try network()
         let node = network.id(3)
         let ringChange = KeyRingChange(
@@ -286,17 +286,17 @@ import Testing
             try network.start(3)
             let isRenewed = network.machines[3].notes.keysRenewed > 0
             #expect(isRenewed == (count > 0))
-            // Then the new key's file takes the place of the old one, and says nothing of its owner.
+            // Then the new key's file, which does not name the node's ID, replaces the old file.
             if isRenewed { try network.start(3, key: next) }
             #expect(network.machines[3].membership?.id == node)
         }
     }
 
-    @Test func `when a thief was first, the owner hears of it and stops`() throws {
+    @Test func `when a thief rotates the key first, the owner learns of it and stops`() throws {
         let network = try network()
         let owner = network.machines[3].key
         let mine = try network.planRotation(of: 3)
-        // The thief has the old key, and another new one.
+        // The thief has the old key, and rotates to a different new key.
         let ring = try #require(network.machines[3].membership?.ring)
         var theirs = RotationStatement(
             node: owner.id, serial: 1,
@@ -312,7 +312,7 @@ import Testing
         #expect(mine != .rotation(theirs))
     }
 
-    @Test func `a voter can't renew another node's key without that one's signature`() throws {
+    @Test func `a voter can't rotate another node's key without that node's signature`() throws {
         let network = try network()
         var forged = RotationStatement(
             node: network.id(3), serial: 1, newKey: network.machines[1].key.publicKey.bytes,
@@ -328,7 +328,7 @@ import Testing
     }
 
     @Test(arguments: [(1, 2), (RotationStatement.sparedMax, 1)])
-    func `a member shows the newest amendments that have room, and the largest has`(
+    func `a member presents the newest key-ring changes that fit, and the largest fits`(
         sparedCount: Int, shownCount: Int
     ) throws {
         let network = try network()
@@ -361,7 +361,7 @@ import Testing
     }
 
     @Test(arguments: [0, 1])
-    func `a succession names as many as its bound, and no more`(excess: UInt64) {
+    func `a key rotation spares nodes up to its limit, and no more`(excess: UInt64) {
         let spared = (1...UInt64(RotationStatement.sparedMax) + excess).map {
             NodeID(Wide128(high: 2, low: $0))
         }
@@ -374,7 +374,7 @@ import Testing
 }
 
 extension VirtualNetwork {
-    /// A machine draws a new key, and plans to speak under it.
+    /// Generates a new key for a machine, and returns the signed rotation to it.
     func planRotation(of number: Int) throws -> KeyRingChange.Kind {
         let serial = UInt8(truncatingIfNeeded: machines[number].membership?.keySerial ?? 0)
         var seed = [UInt8](repeating: 40 + serial, count: NodeKey.seedSizeBytes)
@@ -387,7 +387,7 @@ extension VirtualNetwork {
         return .rotation(rotation)
     }
 
-    /// The lock has agreed, and these voters' logs say so.
+    /// Delivers a key-ring change to `voters`, as if the lock had committed it.
     func agree(on change: KeyRingChange.Kind, toldTo voters: [Int]) {
         let ringChange = KeyRingChange(
             mark: FencingToken(
@@ -395,7 +395,7 @@ extension VirtualNetwork {
         for voter in voters { tell(voter, .changeRing(ringChange)) }
     }
 
-    /// A machine's key is renewed, and its files are as a daemon would have them.
+    /// Rotates a machine's key, and updates its key files as a daemon would.
     func renew(_ number: Int) throws {
         let change = try planRotation(of: number)
         agree(on: change, toldTo: [0, 1])

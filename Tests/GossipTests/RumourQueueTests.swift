@@ -12,7 +12,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
                 subject: node(number), incarnation: incarnation, signature: Samples.signature))
     }
 
-    @Test func `each rumour is told as often as it should be, and not once more`() {
+    @Test func `each rumour is sent exactly as often as it should be`() {
         var queue = RumourQueue()
         for number in 0..<50 { queue.insert(rumour(number)) }
         var tellings: [Rumour: Int] = [:]
@@ -28,7 +28,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(rounds < 200)
     }
 
-    @Test func `nothing is told a second time before everything was told once`() {
+    @Test func `no rumour is sent twice before all were sent once`() {
         var queue = RumourQueue()
         for number in 0..<20 { queue.insert(rumour(number)) }
         var told: Set<Rumour> = []
@@ -41,7 +41,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(told.count == 20)
     }
 
-    @Test func `a newer word takes the place of the older, and starts anew`() {
+    @Test func `a newer rumour replaces the older, and resets its send count`() {
         var queue = RumourQueue()
         queue.insert(rumour(1))
         _ = queue.take(sizeBytesMax: 1_000, tellingsMax: 3)
@@ -61,7 +61,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(queue.take(sizeBytesMax: 1_000, tellingsMax: 3).count == 1)
     }
 
-    @Test func `at the bound the most told rumour makes room`() {
+    @Test func `a full queue evicts the most often sent rumour`() {
         var queue = RumourQueue()
         for number in 0..<GossipConfiguration.rumoursMax { queue.insert(rumour(number)) }
         let told = queue.take(sizeBytesMax: RumourQueue.rumourSizeBytesMin, tellingsMax: 9)
@@ -71,7 +71,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(queue.untoldCount == GossipConfiguration.rumoursMax)
     }
 
-    @Test func `a state goes with its admission, as long as both are news`() {
+    @Test func `a member's state is sent with its admission while both are queued`() {
         var leaveMessage = Samples.leave
         leaveMessage.subject = Samples.other.id
         var queue = RumourQueue()
@@ -79,18 +79,18 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         queue.insert(.leave(leaveMessage))
         let both = [Rumour.admission(Samples.admission), .leave(leaveMessage)]
         let sizeBytes = both.reduce(0) { $0 + $1.encoded.count }
-        // Room for either is not room for the state.
+        // If only one of the two fits, the admission is sent without the state.
         #expect(queue.take(sizeBytesMax: sizeBytes - 1, tellingsMax: 4) == [both[0]])
         #expect(queue.take(sizeBytesMax: sizeBytes - 1, tellingsMax: 4) == [both[0]])
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == both)
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == both)
-        // The admission has been told four times, and the state two.
+        // The admission has been sent four times, and the state twice.
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == [both[1]])
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == [both[1]])
         #expect(queue.isEmpty && queue.untoldCount == 0)
     }
 
-    @Test func `what does not fit is passed over, not lost`() {
+    @Test func `a rumour that does not fit is skipped, not lost`() {
         var queue = RumourQueue()
         queue.insert(.alive(Samples.alive))
         queue.insert(rumour(2))

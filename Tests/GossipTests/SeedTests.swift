@@ -27,7 +27,7 @@ import Testing
         network.machines[number].membership?.useSeeds(seeds.map(VirtualNetwork.address))
     }
 
-    /// Whether each of these sees all of them alive, at their present addresses.
+    /// Whether these machines all see each other alive, at their current addresses.
     private func isHealed(_ numbers: Range<Int>, in network: VirtualNetwork) -> Bool {
         network.allSee(numbers)
             && numbers.allSatisfy { observer in
@@ -104,11 +104,11 @@ import Testing
         #expect(network.state(of: 6, at: 3) == nil)
     }
 
-    @Test func `a copy that contacts a seed does not displace the original`() throws {
+    @Test func `a duplicate that contacts a seed does not displace the original`() throws {
         let network = try movedCluster(seed: 4, count: 3)
         for number in 0..<3 { try network.start(number) }
         network.run(for: .seconds(20))
-        // The copy of machine 1 reaches its seed and nothing else.
+        // The duplicate of machine 1 reaches its seed and nothing else.
         network.isOpen = { from, to, channel in
             from != 4 && to != 4 || from == 4 && to == 0 && channel == .stream
         }

@@ -5,9 +5,9 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// The last member notices a death soon after the others, whatever it has missed; profile `lan`.
+/// The slowest member detects a death soon after the others, whatever it missed; profile `lan`.
 @Suite struct StragglerTests {
-    /// Lets the last members die, and waits until the first one has noticed.
+    /// Kills the last `dead` members, and waits until member 0 has detected that.
     private func network(of count: Int, dead: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: 1, count: count)
         try network.form()
@@ -16,10 +16,9 @@ import Testing
         return network
     }
 
-    /// With these seeds rumours bring one member one confirmation of two, which is worth 7.6 s.
+    /// With these seeds one member gets only one of two confirmations by gossip, which costs 7.6 s.
     @Test(.slow, arguments: [(540, 0), (18, 0.1), (88, 0.1)] as [(UInt64, Double)])
-    func `who has missed a confirmation gets it from its helpers`(seed: UInt64, loss: Double) throws
-    {
+    func `helpers supply a confirmation that a member missed`(seed: UInt64, loss: Double) throws {
         let network = VirtualNetwork(seed: seed, count: 20)
         try network.form(settling: .seconds(4))
         network.datagramLoss = loss
@@ -32,7 +31,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...3 as ClosedRange<UInt64>)
-    func `who has missed all rumours of a death does not wait for its round`(seed: UInt64) throws {
+    func `a member that missed all rumours of a death soon learns of it`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 60)
         try network.form()
         network.kill(59)
@@ -48,8 +47,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 1...4 as ClosedRange<UInt64>)
-    func `more deaths than probes have room for are noticed within 25 seconds`(seed: UInt64) throws
-    {
+    func `more deaths than fit in a probe are noticed within 25 seconds`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 40)
         try network.form()
         let begin = network.now
@@ -62,7 +60,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [SuspicionRules.remindersMax, SuspicionRules.remindersMax + 1])
-    func `a probe carries so many reminders, which fit its datagram`(dead: Int) throws {
+    func `a probe's reminders are bounded, and fit its datagram`(dead: Int) throws {
         let network = try network(of: 20, dead: dead)
         var membership = try #require(network.machines[0].membership)
         let reminders = membership.drawReminders()

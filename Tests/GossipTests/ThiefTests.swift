@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// What the holder of one stolen node key, or a mere eavesdropper, can not do.
+/// Attacks that must fail for the holder of one stolen node key, or for an eavesdropper.
 @Suite struct ThiefTests {
     /// A formed cluster whose last machine is silent, its key stolen; and that machine's boot ID.
     private func clusterWithThief(
@@ -18,7 +18,7 @@ import Testing
         return (network, boot)
     }
 
-    @Test(.slow) func `accusations of one member kill nobody who answers`() throws {
+    @Test(.slow) func `one member's accusations kill no node that answers`() throws {
         let (network, boot) = try clusterWithThief(seed: 1, count: 5)
         let begin = network.now
         for _ in 0..<200 {
@@ -35,16 +35,16 @@ import Testing
         #expect(network.deaths(of: 0..<4, seenBy: 0..<4, since: begin) == 0)
     }
 
-    @Test func `a suspicion that nobody's own probe bears out ends in no death`() throws {
+    @Test func `a suspicion that no local probe confirms ends in no death`() throws {
         let (network, boot) = try clusterWithThief(seed: 2, count: 4)
-        // Node 1 hears nothing from node 2 that could clear it: no refutation reaches it.
+        // No refutation from node 2 reaches node 1.
         let accusation = network.accusation(
             of: 2,
             incarnation: network.machines[1].membership?.member(network.id(2))?.incarnation
                 ?? 0, by: 3)
         network.speak(as: 3, boot: boot, to: 1, .rumours([accusation]))
         var membership = try #require(network.machines[1].membership)
-        // Time passes for the timer alone; the own probe has not even begun.
+        // Only the suspicion timer advances; node 1's own probe has not even begun.
         #expect(membership.table.suspects.contains(network.id(2)))
         membership.context.advance(to: network.now + .seconds(3_600))
         let context = membership.context
@@ -54,7 +54,7 @@ import Testing
         #expect(membership.member(network.id(2))?.state == .alive)
     }
 
-    @Test func `nobody drives another one's incarnation up`() throws {
+    @Test func `nobody can inflate another node's incarnation`() throws {
         let (network, boot) = try clusterWithThief(seed: 3, count: 3)
         let before = network.machines[0].membership?.own.incarnation ?? 0
         for incarnation in [before + 1, before + 1_000, .max - 1, .max] {
@@ -62,13 +62,13 @@ import Testing
             network.speak(as: 2, boot: boot, to: 0, .rumours([accusation]))
         }
         #expect(network.machines[0].membership?.own.incarnation == before)
-        // A true one is refuted, by one step.
+        // An accusation of the current incarnation raises it by one.
         let accusation = network.accusation(of: 0, incarnation: before, by: 2)
         network.speak(as: 2, boot: boot, to: 0, .rumours([accusation]))
         #expect(network.machines[0].membership?.own.incarnation == before + 1)
     }
 
-    @Test func `nobody says for another one that it is alive, or leaves`() throws {
+    @Test func `nobody can sign an alive or leave message for another node`() throws {
         let (network, boot) = try clusterWithThief(seed: 4, count: 3)
         let before = network.machines[0].membership?.members
         var alive = try #require(network.machines[1].membership?.own)
@@ -117,7 +117,7 @@ import Testing
         #expect(network.state(of: 1, at: 0) == .dead)
     }
 
-    @Test func `a helper asks members only, and answers come from their target only`() throws {
+    @Test func `a helper probes only members, and relays only their answers`() throws {
         let (network, boot) = try clusterWithThief(seed: 7, count: 4)
         network.recorded = []
         let outsider = NodeID(Wide128(high: 1, low: 1))
@@ -127,7 +127,7 @@ import Testing
         #expect(network.recorded?.isEmpty == true)
         network.speak(as: 3, boot: boot, to: 0, .pingRequest(number: 6, target: network.id(1)))
         #expect(network.recorded?.count == 1)
-        // A packet that nobody asked for is not sent on.
+        // An unsolicited ack is not forwarded.
         network.recorded = []
         network.speak(
             as: 3, boot: boot, to: 0,
@@ -137,7 +137,7 @@ import Testing
 
     // MARK: Eavesdroppers
 
-    @Test func `whatever was recorded is inert when it is played back`() throws {
+    @Test func `replaying recorded packets has no effect`() throws {
         let network = VirtualNetwork(seed: 8, count: 4)
         network.recorded = []
         try network.form()
@@ -162,7 +162,7 @@ import Testing
         #expect(network.machines.map { $0.notes.delivered.count } == delivered)
     }
 
-    @Test func `a recording of a former life does not displace the living one`() throws {
+    @Test func `a replay of a former instance does not displace the running one`() throws {
         let network = VirtualNetwork(seed: 9, count: 3)
         network.recorded = []
         try network.form()
@@ -193,7 +193,7 @@ import Testing
         let recording = (network.recorded ?? []).filter {
             $0.from == 1 && $0.to == 0 && $0.channel == .datagram
         }
-        // The receiver restarts as well: it knows no life of the sender.
+        // The receiver restarts as well, so it knows no instance of the sender.
         for number in [0, 1] { network.kill(number) }
         try network.start(0)
         for packet in recording.prefix(300) {
@@ -222,7 +222,7 @@ import Testing
         #expect(network.machines[0].notes.delivered.map(\.payload) == [[42]])
         network.kill(0)
         try network.start(0)
-        // It arrives first of all, and waits for the sender's life to be proven; which it is.
+        // The replay arrives first, and is held until the sender's instance passes its challenge.
         let source = VirtualNetwork.address(1)
         network.tell(0, .received(packet.bytes, from: source, via: .datagram))
         network.run(for: .seconds(5))
@@ -231,7 +231,7 @@ import Testing
         #expect(network.machines[0].notes.delivered.count == 1)
     }
 
-    @Test func `what waits for a proof of life is delivered with it`() throws {
+    @Test func `a held payload is delivered once its sender passes the challenge`() throws {
         let network = VirtualNetwork(seed: 12, count: 3)
         try network.form()
         network.kill(1)
@@ -242,7 +242,7 @@ import Testing
         #expect(network.machines[0].notes.delivered.count == 1)
     }
 
-    @Test func `every flipped bit and every cut of a packet changes nothing`() throws {
+    @Test func `no flipped bit or truncation of a packet changes anything`() throws {
         let network = VirtualNetwork(seed: 13, count: 2, scheme: Ed25519())
         network.recorded = []
         try network.form(settling: .seconds(3))
@@ -263,7 +263,7 @@ import Testing
         }
         #expect(network.machines[0].membership?.members == before)
         #expect(network.machines[0].notes.delivered.isEmpty)
-        // A sender that is unknown is asked for, but not without end: less goes out than came in.
+        // Queries about unknown senders are bounded: fewer bytes go out than came in.
         let cameIn = packet.bytes.count * 8 * packet.bytes.count
         #expect((network.recorded ?? []).reduce(0) { $0 + $1.bytes.count } < cameIn / 8)
         network.tell(0, .received(packet.bytes, from: source, via: .datagram))
@@ -293,7 +293,7 @@ import Testing
         #expect(network.allSee(0..<2))
     }
 
-    @Test func `a member that says any bytes at all makes nobody trap`() throws {
+    @Test func `no bytes from a member make a node trap`() throws {
         let (network, boot) = try clusterWithThief(seed: 15, count: 3)
         var random = SeededGenerator(seed: 2)
         let cluster = try #require(network.machines[0].membership?.clusterID)

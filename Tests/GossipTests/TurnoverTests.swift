@@ -9,7 +9,7 @@ import Testing
 
 /// Nodes come and go in great number, and a few stay.
 @Suite struct TurnoverTests {
-    /// Each joiner is shown all that came before it: the time grows with the square.
+    /// Each joiner is sent all earlier members, so the run time is quadratic in this count.
     private static let joinCount =
         ProcessInfo.processInfo.environment["MAGPIE_TURNOVER_JOINS"].flatMap { Int($0) } ?? 200
     private let staying = 0..<5
@@ -25,7 +25,7 @@ import Testing
             for sponsor in staying {
                 try network.join(first + sponsor, by: tokens[sponsor], seeds: [sponsor])
             }
-            // Rumours miss a node now and then; an exchange of views mends that.
+            // Rumours miss a node now and then; a member list exchange repairs that.
             let present = Array(staying) + wave
             let isComplete = {
                 present.allSatisfy { one in
@@ -53,13 +53,13 @@ import Testing
             #expect(odd.isEmpty)
             #expect(!machine.notes.changes.contains { $0.state == .dead })
             #expect(machine.membership?.rumourCount == 0)
-            // An admission, a last word and a goodbye of each.
+            // Each visitor leaves an admission, its last alive message and a leave message.
             let rows = machine.disk[.membership, default: [:]].values
             #expect(rows.reduce(0) { $0 + $1.count } <= 600 * network.machines.count)
         }
     }
 
-    @Test(.slow) func `after ten thousand a newcomer sees the living at once, and revives nobody`()
+    @Test(.slow) func `after 10,000 joins a joiner sees live members at once, and revives none`()
         throws
     {
         let network = try formAfterTenThousand()
@@ -71,11 +71,11 @@ import Testing
         #expect(network.allSee(0...5))
         #expect(network.machines[5].membership?.memberCount == 10_006)
         #expect(everSeenLiving(by: 5, in: network) == staying.count)
-        // It does not tell the others their own history.
+        // The joiner does not gossip the history back to the others.
         #expect(network.machines[5].bytesSent < 20_000)
     }
 
-    @Test(.slow) func `after ten thousand an idle cluster sends no more than before`() throws {
+    @Test(.slow) func `after 10,000 joins an idle cluster sends no more than before`() throws {
         let network = try formAfterTenThousand()
         let before = network.machines[1].bytesSent
         network.run(for: .seconds(900))
@@ -83,7 +83,7 @@ import Testing
     }
 
     @Test(.slow)
-    func `after ten thousand most restart at once, and the one that does not is missed`()
+    func `after 10,000 joins most nodes restart, and the one that does not is found dead`()
         throws
     {
         let network = try formAfterTenThousand()
@@ -96,7 +96,7 @@ import Testing
     }
 
     @Test(.slow)
-    func `who has left comes first in a view while a living member's admission hangs on it`()
+    func `a departed sponsor comes first in a member list while its joiner is alive`()
         throws
     {
         let network = try formAfterTenThousand()
@@ -111,7 +111,7 @@ import Testing
         #expect(network.state(of: 5, at: 6) == .alive)
     }
 
-    @Test func `a forged goodbye that comes with a genuine word sends nobody away`() throws {
+    @Test func `a forged leave message beside a genuine alive message removes nobody`() throws {
         let network = try form(count: staying.count)
         let thief = try #require(network.machines[4].membership)
         network.kill(4)
@@ -141,7 +141,7 @@ import Testing
         return network
     }
 
-    /// Those who stay have on their disks what ten thousand visitors leave there.
+    /// Forms a cluster whose disks hold the rows of 10,000 nodes that joined and left.
     private func formAfterTenThousand() throws -> VirtualNetwork {
         let network = try form(count: staying.count + 2)
         let token = try network.token()

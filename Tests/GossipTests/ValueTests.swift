@@ -28,7 +28,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         }
     }
 
-    @Test func `counters up to the floor are seen already, at its edge and beyond`() {
+    @Test func `counters up to the replay floor count as seen`() {
         let window = ReplayWindow(above: 10)
         #expect(!window.accepts(10))
         #expect(window.accepts(11))
@@ -53,7 +53,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(!isDatagramFresh)
     }
 
-    @Test func `a former boot ID stays former, and few of its packets are looked at`() {
+    @Test func `a former boot ID stays former, and its packets are rate limited`() {
         var instance = PeerSession()
         _ = instance.settle(BootID(1), above: 0)
         _ = instance.settle(BootID(2), above: 0)
@@ -62,8 +62,8 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
             instance.admits(BootID(1), $0, via: .datagram, at: .zero)
         }
         #expect(looks.count == PeerSession.formerPerSecondMax)
-        // Found with `simulate run --nodes 3 --faults clone,…`: the frames of a former life that goes on
-        // used up what its datagrams may, and it was never heard again.
+        // Found with `simulate run --nodes 3 --faults clone,…`: the stream frames of a former
+        // instance that kept running used up the rate limit, so its datagrams were never read.
         var other = instance
         let later = Instant.zero + .seconds(2)
         for counter in 1...100 as ClosedRange<UInt64> {
@@ -86,7 +86,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(!instance.isRetired(BootID(0)) && instance.isRetired(BootID(1)))
     }
 
-    @Test func `unproven boot IDs are asked at intervals, up to the bound`() {
+    @Test func `unproven boot IDs are challenged at intervals, up to the bound`() {
         var instance = PeerSession()
         let first = instance.asks(BootID(1), via: .datagram, at: .zero)
         let early = instance.asks(BootID(1), via: .datagram, at: .zero + .milliseconds(99))
@@ -100,7 +100,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(instance.pending.map(\.boot.value) == [6, 7, 8, 9])
     }
 
-    @Test func `packets wait for proof up to the bounds, and come back when it is given`() {
+    @Test func `a bounded number of packets is held until their boot ID is proven`() {
         var instance = PeerSession()
         _ = instance.asks(BootID(1), via: .datagram, at: .zero)
         for _ in 0..<PeerSession.heldMax {
@@ -122,7 +122,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
 }
 
 @Suite struct CounterMarksTests {
-    @Test func `the floor is one to two intervals old`() {
+    @Test func `the replay floor is one to two intervals old`() {
         var marks = CounterMarks(at: .zero)
         var counters: [Instant: UInt64] = [.zero: 0]
         var now = Instant.zero
@@ -138,7 +138,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         }
     }
 
-    @Test func `after a long silence nothing before it is believed`() {
+    @Test func `after a long silence the floor covers all earlier packets`() {
         var marks = CounterMarks(at: .zero)
         marks.note(0, at: .zero + .milliseconds(1_100))
         #expect(marks.floor(at: .zero + .seconds(3_600), counter: 50) == 50)
@@ -167,7 +167,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     ]
 
     @Test(arguments: rows.indices)
-    func `confirmations shorten the wait by the logarithm`(index: Int) {
+    func `confirmations shorten the wait logarithmically`(index: Int) {
         let row = SuspicionTimingTests.rows[index]
         let suspicion = Suspicion(
             started: .zero, shortest: .seconds(1), longest: .seconds(101),
@@ -192,7 +192,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     ]
 
     @Test(arguments: sizes.indices)
-    func `suspicions last by the size of the cluster`(index: Int) throws {
+    func `the suspicion timeout grows with the size of the cluster`(index: Int) throws {
         let size = SuspicionTimingTests.sizes[index]
         let network = VirtualNetwork(seed: 1, count: 1)
         try network.bootstrap()
@@ -204,7 +204,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(suspicion.confirmationsNeeded == size.needed)
     }
 
-    @Test func `a standstill puts off the end`() {
+    @Test func `a local stall extends the suspicion's deadline`() {
         var suspicion = Suspicion(
             started: .zero, shortest: .seconds(1), longest: .seconds(2),
             confirmationsNeeded: 0)
@@ -214,7 +214,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
 }
 
 @Suite struct LocalHealthTests {
-    @Test func `what goes wrong stretches time, what goes well mends it, within bounds`() {
+    @Test func `failures stretch timeouts and successes shrink them, within bounds`() {
         var health = LocalHealth(scoreMax: 3)
         #expect(health.stretch == 1)
         health.improve()
@@ -241,7 +241,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
 }
 
 @Suite struct LimitTests {
-    @Test func `an allowance is used up, and fills up again`() {
+    @Test func `a rate limit is used up, and refills`() {
         var limit = RateLimit(perSecond: 10, at: .zero)
         #expect((0..<20).count { _ in limit.admits(at: .zero) } == 10)
         let later = Instant.zero + .milliseconds(500)
@@ -250,7 +250,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(limit.isFull(at: later + .seconds(1)))
     }
 
-    @Test func `sources are told apart up to the bound, and idle ones make room`() {
+    @Test func `sources are tracked up to the bound, and idle ones are evicted`() {
         func address(_ number: Int) -> PeerAddress {
             PeerAddress(ip: [9, 9, UInt8(number / 256), UInt8(number % 256)], port: 1)
         }
@@ -258,10 +258,10 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         for number in 0..<3 {
             #expect((0..<5).count { _ in limiter.admits(address(number), at: .zero) } == 2)
         }
-        // One past the bound: all further sources share what one may have.
+        // Beyond the bound, all further sources share one rate limit.
         #expect((3..<9).count { limiter.admits(address($0), at: .zero) } == 2)
         #expect(limiter.count == 3)
-        // When the first are idle again, they make room.
+        // The first sources are evicted once they are idle.
         let later = Instant.zero + .seconds(2)
         #expect((0..<5).count { _ in limiter.admits(address(100), at: later) } == 2)
         #expect(limiter.count == 1)
@@ -275,7 +275,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
             helpAt: .zero + .milliseconds(Int64(number)), endsAt: .zero + .seconds(1))
     }
 
-    @Test func `so many probes are under way out of turn, and those by the clock besides`() {
+    @Test func `extra probes are bounded, and scheduled probes do not count`() {
         var probes = Probes()
         for number in 1..<Probes.activeMax { probes.begin(probe(number, .suspicion)) }
         #expect(probes.hasRoom)
@@ -303,7 +303,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(probes[1]?.nacksExpected == 2)
     }
 
-    @Test func `a suspect waits once, and not while it is probed`() {
+    @Test func `a suspect is queued once, and not while it is probed`() {
         var probes = Probes()
         probes.begin(probe(1))
         for number in [1, 2, 3, 2] { probes.enqueue(node(number)) }
@@ -311,7 +311,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(probes.dequeue() == node(2))
     }
 
-    @Test func `attention is due for help, then for the end; reconnections need no help`() {
+    @Test func `a probe is due to ask helpers, then to time out; reconnections ask none`() {
         var probes = Probes()
         probes.begin(probe(5))
         probes.begin(probe(6, .reconnection))
@@ -330,7 +330,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
             nackAt: .zero + .milliseconds(300), endsAt: .zero + .seconds(1))
     }
 
-    @Test func `one member gets so much help, all together so much`() {
+    @Test func `relayed probes are bounded per member and in total`() {
         var relays = Relays()
         for number in 0..<UInt64(Relays.perOriginMax) {
             let isTaken = relays.begin(relay(number))
@@ -364,7 +364,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(relays.answered(7, for: node(1), by: node(50)) == nil)
     }
 
-    @Test func `the origin is told once that there is no answer yet, and may still get one`() {
+    @Test func `the origin gets one nack, and may still get an answer`() {
         var relays = Relays()
         _ = relays.begin(relay(7))
         let none = relays.expire(at: .zero + .milliseconds(299))
@@ -382,7 +382,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         var map = NodeMap<Int>()
         var known: [NodeID: Int] = [:]
         for step in 0..<2_000 {
-            // Of these some come again, so that values are replaced and taken away.
+            // IDs repeat, so that values are replaced and removed.
             let node = NodeID(Wide128(high: (random.next() % 97) << 55, low: random.next() % 5))
             let value = step % 3 == 0 ? nil : step
             map[node] = value
@@ -398,7 +398,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         #expect(known.count > 128, "the map must have been spread")
     }
 
-    @Test func `a change of a copy is no change of the original`() {
+    @Test func `changing a map does not change its copy`() {
         var map = NodeMap<Int>()
         for number in 0..<100 as Range<UInt64> {
             map[NodeID(Wide128(high: number << 56, low: number))] = 1

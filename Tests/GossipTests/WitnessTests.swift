@@ -6,13 +6,13 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// A few witnesses probe a suspect, and everybody else believes three signed accusations; profile `lan`.
+/// A few witnesses probe a suspect, and all others accept three signed accusations; profile `lan`.
 @Suite struct WitnessTests {
     /// A cluster without regular probes or exchanges, so that every packet is due to what the test does.
     private func quietNetwork(of count: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: 1, count: count)
         try network.startFormed()
-        // Until everybody knows some helpers.
+        // Run until every node knows some helpers.
         network.run(for: .seconds(7))
         for number in 0..<count {
             network.machines[number].membership?.detector.resume(at: .distantFuture)
@@ -91,7 +91,7 @@ import Testing
         #expect(network.deaths(of: rest, seenBy: rest, since: begin) == 0)
     }
 
-    @Test func `a member that one list lacks changes one witness`() throws {
+    @Test func `a member missing from one list changes only one witness`() throws {
         let network = try quietNetwork(of: 20)
         let before = try witnesses(of: 1, in: network)
         let (gone, now) = (network.id(before[0]), network.now)
@@ -131,7 +131,7 @@ import Testing
 
     // MARK: Members of the first release
 
-    /// That release reads a list of rumours, and gossips and probes on each accusation in it.
+    /// The first release reads a list of rumours, and gossips and probes on each accusation.
     @Test func `a quorum is written as the first release writes three accusations`() throws {
         let network = try quietNetwork(of: 10)
         network.kill(1)
@@ -150,9 +150,9 @@ import Testing
         #expect(payloads.allSatisfy { $0.first ?? 0 <= 20 })
     }
 
-    /// After it was cut off, such a member sends its view and waits for everybody's refutation.
+    /// After a partition, a first-release member sends its member list and waits for refutations.
     @Test(arguments: [(false, 1), (true, 2)] as [(Bool, UInt64)])
-    func `a single accusation is refuted only when it comes in a view`(
+    func `a single accusation is refuted only when it comes in a member list`(
         isMemberList: Bool, incarnation: UInt64
     ) throws {
         let network = try quietNetwork(of: 10)

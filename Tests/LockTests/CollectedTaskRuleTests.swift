@@ -3,13 +3,13 @@ import Testing
 
 @testable import Lock
 
-/// Tasks that are known to be collected by their ID, too.
+/// The lock recognizes a collected task by its ID, as well as by its birth dot.
 @Suite struct CollectedTaskRuleTests {
     private static func task(_ number: UInt64) -> TaskID {
         TaskID(Wide128(high: 7, low: number))
     }
 
-    @Test func `a submission that another side of a partition took in is refused once collected`()
+    @Test func `a collected task is refused even if another partition accepted it too`()
         throws
     {
         let node = NodeID(Wide128(high: 1, low: 1))

@@ -8,11 +8,11 @@ import Testing
 
 /// The lock's disk use: bounded, however many tasks there ever were.
 @Suite struct CompactionTests {
-    /// What one claimed, ended and collected task leaves in the log at most, in bytes.
+    /// The most bytes that one claimed, ended and collected task leaves in the log.
     private static let entrySizeBytesMax = 256
     /// Entries that are applied while a snapshot is being written.
     private static let slack = 64
-    /// What a task leaves in the snapshot once it is collected, in bytes.
+    /// The bytes that a collected task leaves in the snapshot.
     private static let idSizeBytes = 16
     /// How many tasks are collected together.
     private static let batch = 32
@@ -22,7 +22,7 @@ import Testing
         bench.bootstrap(3)
         var task = 0
         var mostRows = 0
-        // Two entries each: the log is cut twice.
+        // Each task adds two entries, so the log is compacted twice.
         while task < 2 * Int(LockConfiguration.compactEvery) / 2 + CompactionTests.slack {
             task += 1
             runOne(task, in: bench)
@@ -38,8 +38,8 @@ import Testing
             guard let machine = bench.machines[number] else { continue }
             #expect(machine.node?.table.entries == [:])
             #expect(machine.disk.sizeBytes(.raftLog) <= rowsMax * CompactionTests.entrySizeBytesMax)
-            // What is not collected yet when the snapshot is made, and of all that ever was the IDs
-            // of the last ones.
+            // The snapshot holds the tasks not yet collected, and the IDs of the most recently
+            // collected tasks.
             let remembered = min(task, CollectedTasks.countMax) * CompactionTests.idSizeBytes
             #expect(
                 machine.disk.sizeBytes(.raftState) <= CompactionTests.batch
@@ -50,7 +50,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `a large table is written down when the log has grown by half of it`() {
+    @Test func `a large table is snapshotted once the log reaches half its size`() {
         let least = LockConfiguration.compactEvery
         func isWorthCutting(_ count: UInt64, _ sizeBytes: Int) -> Bool {
             LockConfiguration.isWorthCutting(
@@ -62,9 +62,9 @@ import Testing
         #expect(LockConfiguration.isWorthCutting(least, sizeBytes: 0, tableSizeBytes: 0))
     }
 
-    /// A member with a full disk holds up collection, and then all that has ended is due at once.
+    /// A member with a full disk delays collection, and then all ended tasks are due at once.
     @Test(.slow, arguments: [0, 1])
-    func `who has heard of more collected tasks than it remembers asks again`(excess: Int) {
+    func `a leader whose backlog of collected tasks overflows asks for them again`(excess: Int) {
         let bench = LockBench(seed: 62)
         bench.bootstrap(1)
         let births = (1...CollectionBacklog.countMax + excess).map {
@@ -74,7 +74,7 @@ import Testing
             birth.flatMap { bench.machines[1]?.node?.table.collected.contains($0) } == true
         }
         bench.step(1, .collected(births))
-        // So many go into the log at once, four times a second.
+        // `dotsMax` dots go into the log at a time, four times a second.
         let rounds = CollectionBacklog.countMax / LockOperation.dotsMax
         bench.run(for: .milliseconds(300) * rounds)
         #expect(isCollected(births[CollectionBacklog.countMax - 1]))

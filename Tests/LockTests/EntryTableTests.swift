@@ -3,7 +3,7 @@ import Testing
 
 @testable import Lock
 
-/// Each command on each state of an entry: BEFORE, COMMAND, ANSWER, AFTER.
+/// Checks the answer and the next state for each command on each state of an entry.
 @Suite struct EntryTableTests {
     /// The states of an entry, from the point of view of node 1.
     enum State: String, CaseIterable {
@@ -24,7 +24,7 @@ import Testing
         var testDescription: String { "\(command) on \(before)" }
     }
 
-    /// One line a state, one column a command, in the order of `Command.allCases`.
+    /// The expected answers: a row per state, and a column per `Command.allCases` element.
     private static let answers: [State: [String]] = [
         .absent: [
             "granted", "done", "done", "noSession", "noSession", "closed", "done", "opened",
@@ -94,7 +94,7 @@ import Testing
     }
 
     @Test(arguments: rows)
-    func `a command answers, and leaves the entry, as the table says`(row: Row) {
+    func `a command gives the expected answer and next state`(row: Row) {
         var world = EntryWorld(row.before)
         let (client, operation) = world.operation(row.command)
         let token = world.token
@@ -116,7 +116,7 @@ private struct EntryWorld {
     let birth = BirthDot(origin: BootID(5), sequence: 1)
     var driver = TableDriver()
     var session = SessionID(1)
-    /// The newest claim's.
+    /// The token of the newest claim.
     var token = FencingToken.zero
 
     init(_ state: EntryTableTests.State) {
@@ -152,7 +152,7 @@ private struct EntryWorld {
             driver.apply([.close(task, token, EntryWorld.outcome, birth: nil)], of: node)
         case .waiting:
             driver.apply([.expireSession(session)], of: .none)
-            // Another node's session for the commands that need one; node 1 has none.
+            // Node 1 has no session, so commands that need one use the other node's.
             session = SessionID(2)
         case .absent, .held, .heldByOther, .collected: break
         }
@@ -242,7 +242,7 @@ struct TableDriver {
 }
 
 extension LockTable {
-    /// What of the table's parts does not fit together.
+    /// The inconsistencies between the table's parts.
     var problems: [String] {
         var problems: [String] = []
         var claims: [SessionID: Set<TaskID>] = [:]

@@ -5,7 +5,7 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// What a leader does not know yet that has just been elected.
+/// A newly elected leader that has not applied its whole log yet.
 @Suite struct FreshLeaderTests {
     private static let task = LockBench.task(1)
 
@@ -13,8 +13,8 @@ import Testing
         bench.machines.values.first { $0.node?.isLeader == true }
     }
 
-    /// All voters restart while a holder is cut off, and a copy of that one asks first of all.
-    @Test func `a session that the leader has yet to read of frees nothing when it is replaced`()
+    /// All voters restart while a holder is cut off, and its duplicate sends the first request.
+    @Test func `replacing a session that the leader has not applied yet frees nothing`()
         throws
     {
         let bench = LockBench(seed: 64)
@@ -38,7 +38,7 @@ import Testing
         bench.step(
             leader.number,
             .received(LockMessage.request(request).encoded, from: LockBench.id(4)))
-        // It is not put off until somebody asks again.
+        // The session opens without waiting for a retry.
         let isOpen = bench.run(atMost: .milliseconds(100)) {
             leader.node?.table.lastSessions[LockBench.id(4)] == opened
         }

@@ -6,7 +6,7 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// Bounds of what peers, disks and time can make a lock remember or believe.
+/// Limits on the state that peers, disks and time can make a lock keep or accept.
 @Suite struct HostilePeerTests {
     private static let task = LockBench.task(1)
 
@@ -16,7 +16,7 @@ import Testing
 
     // MARK: Lengths
 
-    @Test func `a lease is as long as its bound, and not a nanosecond longer`() throws {
+    @Test func `a lease may be as long as its bound, and not a nanosecond longer`() throws {
         let longest = LockConfiguration.leaseLengthMax
         let session = SessionID(1)
         func messages(_ length: Duration) -> [[UInt8]] {
@@ -51,23 +51,23 @@ import Testing
             operations: [.forget(.none)])
     }
 
-    @Test func `requests of earlier lives are old, as far back as lives are remembered`() {
+    @Test func `requests of earlier instances are deduplicated while those are remembered`() {
         var driver = TableDriver()
         let instances = UInt64(LockTable.Client.earlierMax)
         for boot in 0...instances { _ = driver.replay(request(1, boot: boot, 3)) }
         for boot in 0..<instances {
-            // The last one is answered as it was, and not applied again.
+            // An instance's last request gets its stored answer, and is not applied again.
             #expect(isRepetition(request(1, boot: boot, 3), in: driver.table))
             #expect(driver.replay(request(1, boot: boot, 3)) == [.done])
             #expect(driver.replay(request(1, boot: boot, 2)) == nil)
         }
         #expect(driver.replay(request(1, boot: instances, 3)) != nil)
-        // One life more, and the first one is forgotten.
+        // With one more instance, the first is forgotten.
         _ = driver.replay(request(1, boot: instances + 1, 1))
         #expect(driver.replay(request(1, boot: 0, 3)) != nil)
     }
 
-    @Test func `an earlier life that goes on asking is answered`() {
+    @Test func `an earlier instance that keeps sending requests is answered`() {
         var driver = TableDriver()
         _ = driver.replay(request(1, boot: 1, 1))
         _ = driver.replay(request(1, boot: 2, 1))
@@ -81,7 +81,7 @@ import Testing
         if case .repeated = table.age(of: request) { true } else { false }
     }
 
-    @Test func `the oldest client without a session goes when there are too many`() throws {
+    @Test func `the oldest client without a session is evicted when there are too many`() throws {
         var driver = TableDriver()
         let first = NodeID(Wide128(high: 1, low: 0))
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: first)
@@ -91,7 +91,7 @@ import Testing
         #expect(driver.table.clients.count == LockTable.clientsMax)
         _ = driver.replay(request(1 << 40, boot: 1, 1))
         #expect(driver.table.clients.count == LockTable.clientsMax)
-        // The first one has a session, so the second one had to go.
+        // The first client has a session, so the second was evicted.
         #expect(driver.table.clients[first] != nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 1))] == nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 2))] != nil)
@@ -130,7 +130,7 @@ import Testing
         #expect(births.encoded.count <= births.sizeBytes)
     }
 
-    @Test func `a table that is full of anything takes no new task`() {
+    @Test func `a table at its total size limit takes no new task`() {
         var driver = TableDriver()
         let node = NodeID(Wide128(high: 1, low: 1))
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: node)
@@ -150,7 +150,7 @@ import Testing
 
     // MARK: Disks
 
-    @Test func `a disk that refuses writes does not make the node remember them all`() throws {
+    @Test func `the writes queued for a failing disk stay bounded`() throws {
         let bench = LockBench(seed: 5)
         bench.bootstrap(4)
         let number = leader(of: bench) == 2 ? 3 : 2
@@ -162,9 +162,9 @@ import Testing
         }
         let node = try #require(machine.node)
         #expect(node.unwrittenCount < 64)
-        // One that is being tried, and one that has come since.
+        // One write is being retried, and one has come since.
         #expect(node.writes.count(ofRow: LockSessionRow.key) <= 2)
-        // As a voter it was of no use, and so has been replaced; it can't take note of that itself.
+        // The node was replaced as a voter; ask the leader, since the node cannot store that.
         let leader = try #require(bench.machines[leader(of: bench)]?.node)
         #expect(!leader.voters.contains(LockBench.id(number)))
         machine.refusesWrites = false
@@ -173,7 +173,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test(.slow) func `a leader whose disk takes nothing in gives way`() throws {
+    @Test(.slow) func `a leader whose disk fails all writes steps down`() throws {
         let bench = LockBench(seed: 5)
         bench.bootstrap(4)
         let old = leader(of: bench)
@@ -196,9 +196,9 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    // MARK: Floors
+    // MARK: Commit watermarks
 
-    @Test func `only voters say how far the log is committed, and only with their signature`() {
+    @Test func `a commit watermark counts only with a voter's valid signature`() {
         for (signer, signature, isBelieved) in [
             (2, LockBench.signature, true), (5, LockBench.signature, false), (2, [8], false),
         ] {
@@ -212,8 +212,8 @@ import Testing
         }
     }
 
-    /// A member that is no voter by this node's log may have led since; two must say so.
-    @Test func `who starts asks a member that led later, but not on that one's word alone`() {
+    /// A non-voter in this node's log may have led since; two members must confirm that.
+    @Test func `a starting node accepts a later leader only if another member confirms it`() {
         func watermark(by signer: Int, _ signature: [UInt8] = LockBench.signature) -> [UInt8] {
             let mark = FencingToken(generation: 1, index: 1_000)
             return LockMessage.watermark(
@@ -236,13 +236,13 @@ import Testing
         #expect(bench.machines[2]?.node?.rollback.relayedSigners == [LockBench.id(6)])
         bench.step(2, .received(watermark(by: 5), from: LockBench.id(4)))
         #expect(laterLeaders() == [LockBench.id(5)])
-        // After a lease nobody's word counts but the voters'.
+        // One lease after the start, only the voters' watermarks count.
         bench.run(for: .seconds(6))
         #expect(laterLeaders() == [])
         #expect(bench.machines[2]?.node?.rollback.relayedSigners == [])
     }
 
-    @Test func `a floor of another generation, or a lower one, changes nothing`() {
+    @Test func `a watermark of another generation, or a lower one, changes nothing`() {
         let bench = LockBench(seed: 6)
         bench.bootstrap(4)
         bench.acquire(4, [1])
@@ -256,13 +256,13 @@ import Testing
             bench.step(4, .watermarkChecked(other))
         }
         #expect(bench.machines[4]?.node?.rollback.watermark == known)
-        // It outlives the daemon.
+        // The watermark survives a restart.
         bench.crash(4, survivors: .max)
         bench.start(4)
         #expect(bench.machines[4]?.node?.rollback.watermark == known)
     }
 
-    @Test func `a signature is as long as its bound, and not a byte longer`() throws {
+    @Test func `a signature may be as long as its bound, and not a byte longer`() throws {
         func watermark(_ count: Int) -> LockMessage {
             .watermark(
                 CommitWatermark(
@@ -276,7 +276,7 @@ import Testing
         }
     }
 
-    @Test func `a voter that has just started waits for what others know, and then votes`() {
+    @Test func `a voter that has just started polls the others before it votes`() {
         let bench = LockBench(seed: 6)
         bench.bootstrap(3)
         for number in 1...3 { bench.crash(number, survivors: .max) }
@@ -289,7 +289,7 @@ import Testing
         #expect(bench.record.behind.isEmpty)
     }
 
-    @Test func `who starts calls on the voters that it knows, and writes to all others`() throws {
+    @Test func `a starting node polls known voters by stream, and the others by datagram`() throws {
         let bench = LockBench(seed: 8)
         bench.bootstrap(5)
         let members = try #require(bench.machines[1]?.node?.members.all)
@@ -315,7 +315,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `who has a key that nobody knew has nobody to ask`(isNewborn: Bool) throws {
+    func `a node with a brand-new key polls nobody`(isNewborn: Bool) throws {
         let bench = LockBench(seed: 8)
         bench.bootstrap(3)
         let members = try #require(bench.machines[1]?.node?.members.all)
@@ -330,7 +330,7 @@ import Testing
         #expect(asked == (isNewborn ? 0 : 3))
     }
 
-    @Test func `who does not vote has no log, and does not say that it lacks entries`() {
+    @Test func `a non-voter has no log, and does not warn of missing entries`() {
         let bench = LockBench(seed: 7)
         bench.bootstrap(5)
         bench.acquire(5, [1])
@@ -353,7 +353,7 @@ import Testing
         bench.run(for: .seconds(1))
         bench.crash(copied)
         bench.machines[copied]?.disk = copy ?? Machine.Disk()
-        // It hears how far the log is, and gets none of it.
+        // The voter gets the commit watermark, but no log entries.
         bench.filter = { wire, message in
             if case .raft = message, wire.to == copied { return nil }
             return message
@@ -375,7 +375,7 @@ import Testing
         #expect(![0, old].contains(leader(of: bench)))
         let node = try #require(bench.machines[leader(of: bench)]?.node)
         #expect(!node.engine.members.isVoter(LockBench.id(away)))
-        // It hears how far the log is, but gets none of it.
+        // The voter gets the commit watermark, but no log entries.
         bench.step(away, .watermarkChecked(try #require(node.rollback.watermark)))
         #expect(bench.machines[away]?.node?.isBehind == true)
         bench.heal()
@@ -405,7 +405,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `a refusal that an earlier life asked for does not end this one's session`() throws {
+    @Test func `a refusal meant for an earlier instance does not end the session`() throws {
         let bench = LockBench(seed: 5)
         bench.bootstrap(4)
         bench.acquire(4, [1])

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Lock
 
-/// Who is shut out has no part in the lock, and what it held is free once its lease is over.
+/// An evicted node cannot use the lock, and its claims are freed once its lease is over.
 @Suite struct KeyRingChangeTableTests {
     /// A table with two nodes, of which the first holds tasks.
     struct World {
@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `its tasks are free once its session has expired, and not before`(waits: Bool) {
+    func `an evicted node's tasks are freed when its session expires, and not before`(waits: Bool) {
         var world = World()
         #expect(world.isGranted(world.acquire(1, for: world.one, waits: waits)))
         #expect(world.evict([world.one], by: world.two) == .done)
@@ -68,7 +68,7 @@ import Testing
         #expect(world.isGranted(world.acquire(1, for: world.two)))
     }
 
-    @Test func `what waits for a node that is gone already is free at once`() {
+    @Test func `evicting a node whose session has expired frees its wait tasks at once`() {
         var world = World()
         _ = world.acquire(1, for: world.one, waits: true)
         world.apply(.none, .expireSession(SessionID(1)))
@@ -77,7 +77,7 @@ import Testing
         #expect(world.isGranted(world.acquire(1, for: world.two)))
     }
 
-    @Test func `what waits for its other machine is free with the end of its last session`() {
+    @Test func `tasks on an evicted node's other machine are freed when its last session ends`() {
         var world = World()
         _ = world.acquire(1, for: world.one, waits: true)
         world.apply(
@@ -89,7 +89,7 @@ import Testing
         #expect(world.isGranted(world.acquire(1, for: world.two)))
     }
 
-    @Test func `who is shut out opens no session, claims nothing and shuts out nobody`() {
+    @Test func `an evicted node opens no session, claims nothing and evicts nobody`() {
         var world = World()
         _ = world.acquire(1, for: world.one)
         #expect(world.evict([world.one], by: world.two) == .done)
@@ -103,14 +103,14 @@ import Testing
         #expect(world.table.ringChanges.all.count == 1)
     }
 
-    @Test func `two that shut out each other: the first entry of the log counts`() {
+    @Test func `when two nodes evict each other, the first log entry wins`() {
         var world = World()
         #expect(world.evict([world.two], by: world.one) == .done)
         #expect(world.evict([world.one], by: world.two) == .noSession)
         #expect(world.table.ringChanges.evicted == [world.two])
     }
 
-    @Test func `an eviction names its author truly, and the same one twice changes nothing`() {
+    @Test func `an eviction must name its true author, and repeating it changes nothing`() {
         var world = World()
         let lie = Eviction(
             nodes: [world.one], spared: [], author: world.one, time: WallTime(milliseconds: 1))
@@ -135,7 +135,7 @@ import Testing
             recovering: recovery(of: world), generation: 2, longest: .seconds(5),
             after: LockTable())
         #expect(begun.ringChanges == world.table.ringChanges)
-        // What waits for it waits for the longest lease, and no longer.
+        // Tasks that wait for the evicted node are freed after the longest lease.
         #expect(begun.waiting[world.one]?.count == 1)
         _ = begun.endRecovery { _ in }
         #expect(begun.waiting[world.one]?.isEmpty ?? true)
@@ -154,7 +154,7 @@ import Testing
         return recovery
     }
 
-    @Test func `so many nodes are named by all evictions, and not one more`() {
+    @Test func `the total of nodes named by evictions is bounded`() {
         var world = World()
         var number: UInt64 = 100
         func nodes(_ count: Int) -> [NodeID] {
@@ -174,7 +174,7 @@ import Testing
     }
 
     @Test(arguments: [0, 1])
-    func `an eviction of the most nodes can be read, and no larger one`(excess: UInt64) {
+    func `an eviction decodes up to its node limit, and no further`(excess: UInt64) {
         let nodes = (1...UInt64(Eviction.nodesMax) + excess).map {
             NodeID(Wide128(high: 2, low: $0))
         }

@@ -5,10 +5,10 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// Leases, schedule by schedule; `Docs/Internals/Safety.md` names the rule that each one tests.
+/// Scripted lease scenarios; `Docs/Internals/Safety.md` names the rule that each one tests.
 @Suite struct LeaseScheduleTests {
     private static let task = LockBench.task(1)
-    /// The profile's lease, and how long holder and leader take it to be.
+    /// The profile's lease length, and its length as the holder and the leader count it.
     private static let lease = LockConfiguration(profile: .local).leaseLength
     private static let holderLease = LockConfiguration.holderLease(lease)
     private static let leaderLease = LockConfiguration.leaderLease(lease)
@@ -54,7 +54,7 @@ import Testing
             LockBench.Cut(from: leader, to: 4): .milliseconds(700),
         ]
         bench.run(for: .seconds(10))
-        // Renewals go on; each lease ends a holder's lease after its sending.
+        // Renewals continue, and each lease ends `holderLease` after its request was sent.
         let until = try #require(machine.node?.session?.leaseUntil)
         #expect(until > sent + LeaseScheduleTests.holderLease)
         #expect(
@@ -111,7 +111,7 @@ import Testing
         let machine = try #require(bench.machines[number])
         bench.step(number, .deadlineReached)
         bench.acquire(number, [1])
-        // The machine stands still; the grant and the deadline await it.
+        // Freeze the machine, so that it wakes to both the grant and the deadline.
         machine.frozenUntil = bench.now + LeaseScheduleTests.lease.nanoseconds
         bench.run(for: LeaseScheduleTests.lease)
         bench.run(for: .seconds(1))
@@ -147,8 +147,8 @@ import Testing
 
     // MARK: The leader's side
 
-    /// The leader is frozen and deposed; a holder that hears only the old one sends a renewal,
-    /// which the old leader answers on waking, before it knows.
+    /// The leader is frozen and deposed; on waking it handles a renewal from a holder that reaches
+    /// no other node, before it learns of its successor.
     private func renewWithDeposedLeader(mutation: LockMutation?) throws -> LockBench {
         let bench = bench(4, mutation: mutation)
         let old = leader(of: bench)
@@ -160,7 +160,7 @@ import Testing
         bench.deathAfter = .seconds(60)
         machine.frozenUntil = bench.now + 3_300_000_000
         bench.run(for: .seconds(3))
-        // Both believe in themselves; the old one has not had the time to learn better.
+        // Both nodes consider themselves leader, since the old leader is still frozen.
         #expect(bench.machines.values.count { $0.node?.isLeader == true } == 2)
         bench.run(for: .seconds(8))
         return bench
@@ -242,7 +242,7 @@ import Testing
         #expect(waited >= LeaseScheduleTests.leaderLease * 0.99)
         #expect(waited <= LeaseScheduleTests.leaderLease + .seconds(1))
         #expect(bench.record.violations.isEmpty)
-        // Only then the task is anybody's.
+        // Only now can another node claim the task.
         bench.acquire(leader(of: bench), [1])
         bench.run(for: .milliseconds(200))
         #expect(bench.record.grants == 2)
@@ -254,10 +254,9 @@ import Testing
         #expect(!bench.record.violations.isEmpty)
     }
 
-    /// Leases become longer, and are renewed; then the only voter restarts, and applies as a leader what
-    /// was in its log when they were short.
-    @Test func `an old opening in a leader's log does not tell how long its lease is good`() throws
-    {
+    /// Leases become longer, and are renewed; then the only voter restarts, and as leader replays
+    /// log entries from when they were short.
+    @Test func `a replayed session opening does not shorten a lease renewed since`() throws {
         let bench = bench(2)
         let machine = try #require(bench.machines[2])
         let session = try #require(machine.session)
@@ -337,7 +336,7 @@ import Testing
         bench.isolate(4)
         bench.run(for: .seconds(15))
         #expect(bench.record.gone.count == 1)
-        // No promise: this is what the assumption on clocks is there for.
+        // Safety is not guaranteed here; this is why the lock assumes bounded drift.
         #expect(bench.record.violations.isEmpty == (drift.leader < 0))
     }
 }

@@ -5,9 +5,8 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// The checker on histories of which the verdict is known, and on locks with a broken rule.
+/// Runs the checker on histories with known verdicts, and on locks with a broken rule.
 @Suite struct LinearizabilityTests {
-    /// A register: written, and read.
     struct Register: SequentialObject {
         enum Operation {
             case write(Int)
@@ -26,7 +25,7 @@ import Testing
 
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
-        /// `w1` writes 1, `r1` reads 1; then when it was called and when it returned, if it did.
+        /// Each operation (`w1` writes 1, `r1` reads 1), its call time, and its return time if any.
         let history: [(String, Int64, Int64?)]
         let isLinearizable: Bool
     }
@@ -62,7 +61,7 @@ import Testing
                 ("w1", 0, 9), ("w2", 0, 9), ("r1", 10, 11), ("r2", 12, 13),
             ], isLinearizable: false),
     ])
-    func `the checker knows what an order can explain`(row: Row) {
+    func `the checker accepts exactly the linearizable histories`(row: Row) {
         let operations = row.history.map { text, called, returned in
             let value = Int(text.dropFirst()) ?? 0
             return TimedOperation<Register.Operation>(
@@ -84,7 +83,7 @@ import Testing
     }
 
     @Test(.slow, arguments: [LockMutation.appliesRepetitions, .grantsHeldTasks, .repeatsToken])
-    func `what a broken lock tells its clients is not linearizable`(mutation: LockMutation) {
+    func `a broken lock's history is not linearizable`(mutation: LockMutation) {
         var configuration = LockConfiguration(profile: .local)
         configuration.mutation = mutation
         let isCaught = (1..<400 as Range<UInt64>).contains { seed in

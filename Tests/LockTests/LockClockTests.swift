@@ -5,7 +5,7 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// The lock's own clock, by which tasks rest.
+/// The lock's own clock, which times the backoff of tasks.
 @Suite struct LockClockTests {
     private static let task = LockBench.task(1)
 
@@ -18,7 +18,7 @@ import Testing
         return try #require(machine.node?.log.clock(at: machine.local(bench.now)))
     }
 
-    @Test func `it runs as fast as its leader's, however many entries are under way`() throws {
+    @Test func `the clock keeps the leader's pace, however many entries are in flight`() throws {
         let bench = LockBench(seed: 17)
         bench.delay = .milliseconds(5)
         bench.bootstrap(3)
@@ -34,9 +34,9 @@ import Testing
         #expect(passed == UInt64(bench.now - before.time))
     }
 
-    /// A follower's idea of the clock is an hour ahead; then it has to lead.
+    /// A follower's estimate of the clock is an hour ahead; then it becomes leader.
     @Test(arguments: [false, true])
-    func `no rest ends early because a new leader thought that it was later`(
+    func `no backoff ends early because a new leader's clock estimate was ahead`(
         hasEntriesToApply: Bool
     ) throws {
         let bench = LockBench(seed: 18)
@@ -83,14 +83,14 @@ import Testing
         #expect(machine.running[LockClockTests.task] != nil)
     }
 
-    /// What waits for the first machine is free when the node is given up and has no session.
-    @Test func `a session lasts as long as the lease of the one that it replaces`() throws {
+    /// Otherwise, forgetting the node could free its tasks while the old lease is still valid.
+    @Test func `a session lasts at least as long as the lease of the session it replaces`() throws {
         let bench = LockBench(seed: 19)
         bench.bootstrap(3)
         let leader = try #require(bench.machines[leader(of: bench)])
         let holder = leader.number % 3 + 1
         let last = try #require(bench.machines[holder]?.session)
-        // It was promised when leases were longer.
+        // This lease was granted when leases were longer.
         let until = leader.local(bench.now) + .seconds(60)
         let before = try #require(leader.node?.table)
         leader.node?.leadership?.leases.promise(last, until: until, table: before)

@@ -52,7 +52,7 @@ import Testing
         #expect(message(of: result).contains("the first close stands"))
     }
 
-    @Test func `a forced generation takes what peers told of a task, however it conflicts`() {
+    @Test func `a forced generation accepts peers' reports of a task, even if they conflict`() {
         var known = LockRecovery()
         known.closes = [
             .init(task: Self.task, birth: Self.birth, token: nil, outcome: .init(kind: .canceled))

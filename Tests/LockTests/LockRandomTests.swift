@@ -5,7 +5,7 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// Random schedules: loss, doubling, lateness, partitions, freezes, crashes, drifting clocks.
+/// Random fault schedules: loss, duplication, delay, partitions, freezes, crashes and clock drift.
 @Suite struct LockRandomTests {
     static let tasks = (1...8).map(LockBench.task)
 
@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    /// Ends all faults; returns whether everything then comes right.
+    /// Ends all faults, and returns whether the lock settles and all tasks finish.
     static func recovers(_ bench: LockBench) -> Bool {
         (bench.loss, bench.doubling, bench.lateness) = (0, 0, 0)
         bench.heal()
@@ -96,7 +96,7 @@ import Testing
         return bench.record.outcomes.count == tasks.count
     }
 
-    /// Whoever holds a task closes it; all ask for those that nobody has ended.
+    /// Closes every held task, and has all machines claim the unfinished ones.
     private static func finishSome(_ bench: LockBench) {
         let undone = tasks.filter { bench.record.outcomes[$0] == nil }
         for (number, machine) in bench.machines.sorted(by: { $0.key < $1.key }) {
@@ -105,7 +105,7 @@ import Testing
         }
     }
 
-    /// The mutant breaks a rule within so many schedules.
+    /// Whether the mutation breaks a rule within `limit` random schedules.
     static func isCaught(_ mutation: LockMutation, withinSeeds limit: UInt64) -> Bool {
         (0..<limit).contains { seed in
             var configuration = LockConfiguration(profile: .local)
@@ -114,7 +114,7 @@ import Testing
         }
     }
 
-    /// The others take a schedule of their own: see `RuleScheduleTests`.
+    /// The other mutations need a scripted schedule: see `RuleScheduleTests`.
     @Test(
         .slow,
         arguments: [

@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test func `a session of another node can't be claimed for`() {
+    @Test func `a node can't claim for another node's session`() {
         var driver = table()
         let answer3 = driver.apply([acquire(1)], of: other)
         #expect(answer3 == [.noSession])
@@ -117,7 +117,7 @@ import Testing
         #expect(answer9 == [.noSession])
     }
 
-    @Test func `a released task rests as long as its holder asked`() {
+    @Test func `a released task backs off as long as its holder asked`() {
         var driver = table()
         guard case .granted(let token, _) = driver.apply([acquire(1)], of: node).first else {
             Issue.record("the task was not granted")
@@ -224,9 +224,9 @@ import Testing
         #expect(answer18 == nil)
     }
 
-    /// Found with `simulate run --faults clone,…`: a copy of the node was listened to for a while, and
-    /// the node asked in vain for what the lock had done for it before.
-    @Test func `an earlier life that goes on hears its last answer, too`() {
+    /// Found with `simulate run --faults clone,…`: a duplicate was accepted for a while, and then
+    /// the original's retry of an applied request got no answer.
+    @Test func `an earlier instance that keeps running gets its last answer again`() {
         var driver = table()
         let first = LockRequest(
             client: node, boot: BootID(70), sequence: 3, operations: [acquire(1)])
@@ -264,8 +264,8 @@ import Testing
         #expect(answer19 == [.collected])
     }
 
-    /// Only broken nodes give two tasks one birth, but replicas must not differ by that.
-    @Test func `tasks with one birth are collected together, whichever came last`() throws {
+    /// Only broken nodes give two tasks one birth dot, but replicas must still agree.
+    @Test func `tasks with one birth dot are collected together, whichever came last`() throws {
         var driver = table()
         let outcome = TaskOutcome(kind: .complete)
         let twin = TaskID(Wide128(high: 7, low: 6))
@@ -311,7 +311,7 @@ import Testing
 }
 
 @Suite struct BirthIntervalsTests {
-    @Test func `it holds what was inserted, in as few intervals as possible`() {
+    @Test func `birth intervals hold what was inserted, in as few intervals as possible`() {
         var generator = SeededGenerator(seed: 3)
         var set = BirthIntervals()
         var plain: Set<UInt64> = []

@@ -5,9 +5,9 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// Who starts heeds how far the voters' logs go, for a lease at most.
+/// A starting node defers to voters that report longer logs, for one lease at most.
 @Suite struct LogEndTests {
-    /// No log of these tests goes so far.
+    /// A log end beyond every real log in these tests.
     private static let far = RaftLogEnd(term: 1_000, index: 1)
 
     private func leader(of bench: LockBench) -> Int {
@@ -19,7 +19,7 @@ import Testing
             number, .received(LockMessage.logEnd(end).encoded, from: LockBench.id(teller)))
     }
 
-    /// All three voters have stopped, with all that they had written.
+    /// Three stopped voters, with all their writes on disk.
     private func stopped(seed: UInt64) -> LockBench {
         let bench = LockBench(seed: seed)
         bench.bootstrap(3)
@@ -33,18 +33,18 @@ import Testing
     }
 
     @Test(arguments: [0, 1, .max] as [UInt64])
-    func `an end is read as it was written`(number: UInt64) throws {
+    func `a log end round-trips`(number: UInt64) throws {
         let message = LockMessage.logEnd(RaftLogEnd(term: number, index: .max - number))
         for message in [message, .ofGeneration(2, message)] {
             #expect(try LockMessage(decoding: message.encoded) == message)
         }
     }
 
-    @Test func `when all start at once, the one with the longest log leads at once`() {
+    @Test func `when all start at once, the voter with the longest log leads at once`() {
         let bench = LockBench(seed: 9)
         bench.bootstrap(3)
         let old = leader(of: bench)
-        // It takes in what none of the others gets.
+        // The leader appends entries that no follower gets.
         bench.filter = { wire, message in
             if case .raft = message, wire.from == old { nil } else { message }
         }
@@ -61,19 +61,19 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// It may have lied as well.
-    @Test func `a voter that told of a long log and is gone holds the others up for a lease`() {
+    /// The voter may also have lied about its log.
+    @Test func `a voter that reported a long log and vanished blocks elections for a lease`() {
         let bench = stopped(seed: 10)
         for number in 1...2 { bench.start(number) }
         for number in 1...2 { tell(number, LogEndTests.far, by: 3, in: bench) }
         bench.run(for: bench.configuration.leaseLength)
         #expect(leader(of: bench) == 0)
         #expect(bench.run(atMost: .seconds(4)) { leader(of: bench) != 0 })
-        // It proves nothing about their disks.
+        // The report does not prove that the others' disks were rolled back.
         #expect(bench.record.behind.isEmpty)
     }
 
-    @Test func `only members are heard, and only for a lease after the start`() {
+    @Test func `only members' log ends count, and only for a lease after the start`() {
         let bench = LockBench(seed: 11)
         bench.bootstrap(5)
         bench.crash(2)
@@ -82,7 +82,7 @@ import Testing
         func isOutdone() -> Bool? { bench.machines[2]?.node?.isOutdone }
         tell(2, LogEndTests.far, by: 9, in: bench)
         #expect(isOutdone() == false)
-        // It may vote by now.
+        // Machine 5 may be a voter by now.
         tell(2, LogEndTests.far, by: 5, in: bench)
         #expect(isOutdone() == true)
         bench.run(for: .seconds(6))
@@ -108,7 +108,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `a candidate that hears of a longer log is not elected any more`(isTold: Bool) {
+    func `a candidate that learns of a longer log is not elected`(isTold: Bool) {
         let bench = stopped(seed: 13)
         var grants: [LockBench.Wire] = []
         bench.filter = { wire, message in

@@ -5,7 +5,7 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// A disk that has lost a part of what its node had promised as a voter.
+/// Voters whose disks have lost part of their Raft state.
 @Suite struct LostLogTests {
     private func leader(of bench: LockBench) -> Int? {
         bench.machines.first { $0.value.node?.isLeader == true }?.key
@@ -36,7 +36,7 @@ import Testing
             bench.run(atMost: .seconds(20)) {
                 bench.machines[victim]?.node?.mayAcquire == true
             })
-        // The next start finds nothing damaged any more, and remembers.
+        // The next start finds no damage, but the node remains a permanent non-voter.
         bench.crash(victim)
         bench.start(victim)
         #expect(bench.machines[victim]?.node?.isPermanentNonVoter == true)
@@ -47,7 +47,7 @@ import Testing
         #expect(bench.record.violations.isEmpty, "\(bench.record.violations)")
     }
 
-    @Test func `what is left of a damaged log is not believed`() throws {
+    @Test func `the remains of a damaged log are discarded`() throws {
         let bench = LockBench(seed: 12)
         bench.bootstrap(3)
         bench.acquire(1, [1])

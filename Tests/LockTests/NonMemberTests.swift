@@ -5,7 +5,7 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// Members that do not vote, and speak as if they did.
+/// Non-voters that send Raft messages as if they were voters.
 @Suite struct NonMemberTests {
     private func leader(of bench: LockBench) -> Int {
         bench.machines.values.first { $0.node?.isLeader == true }?.number ?? 0
@@ -20,7 +20,7 @@ import Testing
         bench.machines[number]?.node?.engine.term ?? 0
     }
 
-    /// What would end the lock, or a living session, if it were believed.
+    /// Raft messages that would halt the lock, or expire a live session, if accepted.
     private func lies(to number: Int, of session: SessionID, in bench: LockBench) -> [RaftMessage] {
         let end = bench.machines[number]?.node?.engine.logEnd ?? RaftLogEnd(term: 0, index: 0)
         let term = term(of: number, in: bench) + 1
@@ -39,7 +39,7 @@ import Testing
         ]
     }
 
-    @Test func `who does not vote neither ends the lock nor writes into it`() throws {
+    @Test func `a non-voter can neither halt the lock nor write to it`() throws {
         let bench = LockBench(seed: 61)
         bench.bootstrap(5)
         bench.acquire(4, [1])
@@ -57,7 +57,7 @@ import Testing
         }
         for number in 1...4 { lie(to: number) }
         #expect(leader(of: bench) == old)
-        // Nor does one that has just started believe it, and knows no leader yet.
+        // A node that has just started, and knows no leader yet, also ignores the messages.
         let restarted = old == 1 ? 2 : 1
         bench.crash(restarted, survivors: .max)
         bench.run(for: .seconds(1))
@@ -70,8 +70,8 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// Its log may be older than the leader's vote.
-    @Test func `who has lost the lock hears strangers, but is not led to the last term`() {
+    /// The node's log may predate the current leader's promotion to voter.
+    @Test func `a node without a leader accepts non-voters, but not a jump to the last term`() {
         let bench = LockBench(seed: 62)
         bench.bootstrap(5)
         let number = leader(of: bench) == 1 ? 2 : 1
@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test func `a member to which a stranger speaks asks soon who votes`() throws {
+    @Test func `a Raft message from a non-voter makes a member ask soon who votes`() throws {
         let bench = LockBench(seed: 63)
         bench.bootstrap(5)
         let machine = try #require(bench.machines[4])

@@ -6,13 +6,13 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// A lock with nothing to do says little; whoever needs it finds it as soon as ever.
+/// An idle lock sends few messages, but still responds to requests without extra delay.
 @Suite struct QuietLockTests {
     private static let configuration = LockConfiguration(profile: .lan)
 
     private func bench(_ count: Int, seed: UInt64 = 31) -> LockBench {
         let bench = LockBench(seed: seed, configuration: QuietLockTests.configuration)
-        // As long as membership takes among twenty nodes.
+        // The time that gossip takes to detect a death among twenty nodes.
         bench.deathAfter = .seconds(6)
         bench.bootstrap(count, settle: .seconds(40))
         return bench
@@ -22,10 +22,10 @@ import Testing
         bench.machines.values.first { $0.node?.isLeader == true }?.number ?? 0
     }
 
-    /// Messages a second and node: a renewal and its answer in eight seconds, and what the leader
-    /// says to four voters in five.
+    /// `most` is in messages per second and node: a renewal and its answer every 8 s, plus the
+    /// leader's heartbeats to four voters every 5 s.
     @Test(.slow, arguments: [(5, 0.6), (20, 0.36)])
-    func `an idle lock says little, however many ask it`(count: Int, most: Double) {
+    func `an idle lock sends few messages, however many nodes use it`(count: Int, most: Double) {
         let bench = bench(count)
         let before = bench.record.messages
         bench.run(for: .seconds(200))
@@ -55,7 +55,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test(.slow) func `whoever has a claim renews as often as before`() {
+    @Test(.slow) func `a node with a claim renews more often than an idle node`() {
         func renewals(hasClaim: Bool) -> Int {
             let bench = bench(7)
             let holder = leader(of: bench) == 7 ? 6 : 7
@@ -73,7 +73,7 @@ import Testing
         #expect((39...41).contains(renewals(hasClaim: true)))
     }
 
-    /// The leader may be silent for five seconds, but not towards somebody who asks.
+    /// An idle leader may be silent for five seconds, but must answer requests at once.
     @Test(.slow, arguments: 1...12)
     func `a dead leader is replaced as soon as somebody waits for it`(seed: UInt64) throws {
         let bench = bench(20, seed: seed)
@@ -89,7 +89,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `a leader that is missed and lives goes on`() {
+    @Test func `a live leader that followers suspect stays leader`() {
         let bench = bench(5)
         let first = leader(of: bench)
         for number in 1...5 where number != first {
@@ -103,7 +103,7 @@ import Testing
         }
     }
 
-    @Test func `newcomers' first sessions share appends, and claims wait for none`() {
+    @Test func `joiners' first sessions share appends, and claims wait for none`() {
         let bench = bench(5)
         let follower = leader(of: bench) == 5 ? 4 : 5
         let joiners = 6...11
@@ -125,7 +125,7 @@ import Testing
         bench.run(for: .seconds(1))
         #expect(appends == [1, 5])
         appends = []
-        // Appends that overtake each other would be sent again.
+        // Avoid reordering, which would cause appends to be resent.
         bench.delay = .zero
         for number in joiners { bench.acquire(number, [number]) }
         bench.run(for: .seconds(1))

@@ -6,7 +6,7 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// Whoever is to begin the lock anew asks the others first; and what becomes of two locks all the same.
+/// The poll of other nodes before a new quorum is forced, and how two rival locks are resolved.
 @Suite struct RecoveryPollTests {
     private static let lease = LockConfiguration(profile: .local).leaseLength
 
@@ -19,7 +19,7 @@ import Testing
         return (bench.machines[leader]?.node?.voters ?? []).map(LockBench.number)
     }
 
-    /// Of four machines a voter is away until the fourth one votes in its place.
+    /// Four machines, in which a crashed voter has been replaced by the fourth.
     private func benchWithAnAbsentVoter(seed: UInt64) throws -> (bench: LockBench, absent: Int) {
         let bench = LockBench(seed: seed)
         bench.bootstrap(4)
@@ -31,8 +31,8 @@ import Testing
         return (bench, absent)
     }
 
-    /// Each is the first survivor by the voters that it knows.
-    @Test func `two persons who ask at the same time get one lock`() throws {
+    /// Each node is the first surviving voter according to its own list of voters.
+    @Test func `two operators who force a quorum at the same time get one lock`() throws {
         let (bench, absent) = try benchWithAnAbsentVoter(seed: 61)
         let last = try #require(leaders(of: bench).first)
         bench.start(absent)
@@ -49,7 +49,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `who has missed a change of voters does not begin anew beside the others`() throws {
+    @Test func `a node that missed a voter change forces no quorum beside the others`() throws {
         let (bench, absent) = try benchWithAnAbsentVoter(seed: 62)
         bench.opensSessions = false
         bench.start(absent)
@@ -63,7 +63,7 @@ import Testing
         #expect(bench.record.generations.isEmpty)
     }
 
-    @Test func `nothing begins while somebody in reach does not answer`() throws {
+    @Test func `no quorum is forced while a reachable node does not answer`() throws {
         let bench = LockBench(seed: 63)
         bench.bootstrap(4)
         let last = try #require(voters(of: bench).first)
@@ -83,7 +83,7 @@ import Testing
 
     // MARK: Two locks
 
-    /// One of three voters is dead, and the others can't reach each other: each has a companion.
+    /// Kills one of three voters, and splits the rest into two halves of a voter and a non-voter.
     private func halves(of bench: LockBench) throws -> [[Int]] {
         bench.bootstrap(5)
         let voters = voters(of: bench)
@@ -96,8 +96,7 @@ import Testing
         return halves
     }
 
-    @Test(.slow) func `of two locks that were begun anew apart one is left when they meet`() throws
-    {
+    @Test(.slow) func `of two quorums forced in a partition, one is left when it heals`() throws {
         let bench = LockBench(seed: 64)
         let halves = try halves(of: bench)
         let firsts = halves.map { $0[0] }
@@ -122,7 +121,7 @@ import Testing
         #expect(isOne)
         #expect(leaders(of: bench).count == 1)
         #expect(bench.record.otherLocks[firsts[1 - winner]] == true)
-        // What hung on the other one is free.
+        // The losing lock's claims are free.
         #expect(bench.machines[firsts[winner]]?.running.count == 1)
         #expect(bench.machines[firsts[1 - winner]]?.running.isEmpty == true)
         bench.acquire(firsts[winner], [firsts[1 - winner]])
@@ -131,21 +130,21 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `a lock that was never begun anew gives way to nobody, and tells`() {
+    @Test func `a working original lock never yields to a forced one, and reports it`() {
         let bench = LockBench(seed: 65)
         bench.bootstrap(3)
         let encoded = LockMessage.ofGeneration(9, .redirect(leader: LockBench.id(2))).encoded
         bench.step(1, .received(encoded, from: LockBench.id(2)))
         #expect(bench.record.otherLocks == [1: false])
         #expect(bench.machines[1]?.node?.generation == 1)
-        // Not with every word.
+        // The report is not repeated for every message.
         bench.record.otherLocks = [:]
         bench.step(1, .received(encoded, from: LockBench.id(2)))
         #expect(bench.record.otherLocks.isEmpty)
         #expect(bench.record.lapses == 0)
     }
 
-    @Test func `questions and answers are read as they were written`() throws {
+    @Test func `poll questions and answers round-trip`() throws {
         let end = RaftLogEnd(term: 3, index: 300)
         let answers = [nil] + LockRecoveryObjection.allCases.map(Optional.some)
         let messages =

@@ -6,7 +6,7 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// The lock begun anew after the loss of a majority of its voters.
+/// Forcing a new quorum after the lock has lost a majority of its voters.
 @Suite struct RecoveryTests {
     private static let lease = LockConfiguration(profile: .local).leaseLength
 
@@ -30,10 +30,10 @@ import Testing
             isLastAttempt: isLast)
     }
 
-    /// Of three voters only the second is left.
+    /// A bench in which only the second of three voters is left.
     ///
-    /// The fourth and fifth machine hold a task each that waits for them; the third one held one
-    /// that stops, and one that may not run again.
+    /// Machines 4 and 5 each hold a task with the `wait` policy. Machine 3 held an ordinary task,
+    /// and one that may not restart.
     private func disaster() throws -> (bench: LockBench, recovery: LockRecovery) {
         let bench = LockBench(seed: 51)
         for task in [4, 5] { bench.partitionPolicies[LockBench.task(task)] = .wait }
@@ -83,7 +83,7 @@ import Testing
     }
 
     @Test(.slow)
-    func `ends stand, what runs is kept, and the rest is free after the longest lease`()
+    func `closes stand, running tasks are kept, and others are free after the longest lease`()
         throws
     {
         let (bench, recovery) = try disaster()
@@ -95,7 +95,7 @@ import Testing
         #expect(isOpen, "not every survivor has a session of the new generation")
         let generation = try #require(commonGeneration(of: [2, 4, 5], in: bench))
         #expect(generation > 1)
-        // Whoever waited out the disaster goes on under its old token.
+        // Tasks with the `wait` policy continue under their old tokens.
         for number in [4, 5] {
             #expect(bench.machines[number]?.running[LockBench.task(number)] != nil)
         }
@@ -153,7 +153,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `the new generation is on disk before anybody hears of it`() throws {
+    @Test func `the new generation is on disk before it is announced`() throws {
         for survives in [false, true] {
             let (bench, recovery) = try disaster()
             bench.syncTime = .seconds(60)
@@ -171,8 +171,7 @@ import Testing
         }
     }
 
-    @Test func `a later generation is entered only by those who have lost the earlier one`() throws
-    {
+    @Test func `only nodes that have lost their generation's lock enter a later one`() throws {
         let bench = LockBench(seed: 52)
         bench.bootstrap(4)
         bench.acquire(4, [1])
@@ -185,7 +184,7 @@ import Testing
         #expect(bench.machines[4]?.running.count == 1)
     }
 
-    @Test func `who restarts goes back to its own lock, not to a later one beside it`() {
+    @Test func `a restarted node returns to its own lock, not to a later one beside it`() {
         let bench = LockBench(seed: 57)
         bench.bootstrap(3)
         bench.crash(2, isReboot: true)
@@ -197,8 +196,8 @@ import Testing
         #expect(bench.machines[2]?.node?.mayAcquire == true)
     }
 
-    /// The machine had run for weeks: by its new clock the old lease would be good for as long.
-    @Test func `a lease from before the machine's start is over, however often a daemon starts`()
+    /// The machine had run for weeks, so by its new clock the old lease would last for weeks.
+    @Test func `a lease from before a reboot is over, however often the daemon starts`()
         throws
     {
         let bench = LockBench(seed: 56)
@@ -209,7 +208,7 @@ import Testing
         bench.start(3)
         let isOpen = bench.run(atMost: .seconds(20)) { bench.machines[3]?.node?.mayAcquire == true }
         try #require(isOpen)
-        // While the machine runs on, the next daemon has the lease of the one before.
+        // Without a reboot, a restarted daemon keeps the previous daemon's lease.
         let session = try #require(bench.machines[3]?.node?.session)
         bench.crash(3, survivors: .max)
         bench.start(3)
@@ -229,14 +228,14 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// Behind the last generation the lock could never be begun anew.
-    @Test func `nobody is led to the last generation by a word`() {
+    /// After the last generation, no new quorum could ever be forced.
+    @Test func `no message can move a node to the last generation`() {
         let bench = LockBench(seed: 56)
         bench.bootstrap(3)
         bench.crash(2, isReboot: true)
         bench.isolate(2)
         bench.start(2)
-        // First its own leader has time to speak.
+        // First, the node waits for its own leader.
         bench.run(for: bench.configuration.requestTimeout * (RollbackGuard.pollTimeouts + 1))
         func generation(after told: UInt32) -> UInt32? {
             let message = LockMessage.ofGeneration(told, .redirect(leader: LockBench.id(3)))
@@ -247,7 +246,7 @@ import Testing
         #expect(generation(after: .max) == 1)
         #expect(generation(after: furthest + 1) == 1)
         #expect(generation(after: furthest) == furthest)
-        // Nor by many words.
+        // Repeated steps are rate limited.
         #expect(generation(after: furthest + 1) == furthest)
         bench.run(for: bench.configuration.requestTimeout)
         #expect(generation(after: furthest + 1) == furthest + 1)
@@ -255,7 +254,7 @@ import Testing
         #expect(refusal(2, in: bench) == .noGenerationLeft)
     }
 
-    @Test func `a token of a generation that can't be does not count`() throws {
+    @Test func `a token of an impossible generation does not count`() throws {
         var recovery = LockRecovery()
         for generation in [3, 9, .max] as [UInt32] {
             let token = FencingToken(generation: generation, index: 1)
@@ -272,7 +271,7 @@ import Testing
     }
 
     /// The disks of two voters have lost their logs: they answer, and never vote again.
-    @Test func `voters without a vote keep the last one from beginning anew for a while only`()
+    @Test func `voters that lost their logs block a forced quorum only for a while`()
         throws
     {
         let bench = LockBench(seed: 53)
@@ -281,7 +280,7 @@ import Testing
         for voter in [1, 2] { bench.crash(voter) }
         bench.lostLogs = [1, 2]
         for voter in [1, 2] { bench.start(voter) }
-        // Its lease was good for a moment.
+        // The last voter's lease was still valid for a moment.
         bench.run(for: QuorumRecovery.idleVoterTimeout)
         #expect(refusal(3, in: bench) == .voters(inReach: 3, of: 3))
         #expect(refusal(1, in: bench) == .lostLog)
@@ -295,8 +294,8 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// All voters have started anew, and know no leader yet; then only gossip gets through to one.
-    @Test func `voters that have fallen silent are not taken for such without a vote`() throws {
+    /// All voters have rebooted and know no leader yet; then one of them gets only gossip.
+    @Test func `silent voters are not mistaken for permanent non-voters`() throws {
         let bench = LockBench(seed: 56)
         bench.bootstrap(3, settle: .seconds(8))
         try #require(bench.machines[3]?.node?.voters.count == 3)
@@ -316,7 +315,7 @@ import Testing
         let bench = LockBench(seed: 54)
         bench.bootstrap(3, settle: .seconds(8))
         try #require(bench.machines[3]?.node?.voters.count == 3)
-        // Nobody gets a vote.
+        // Let no election succeed.
         bench.filter = { _, message in
             if case .raft(let raft) = message, case .preVoteReply = raft.content { return nil }
             return message
@@ -330,14 +329,14 @@ import Testing
         }
     }
 
-    @Test func `of those that survive one begins anew, a voter if there is any`() throws {
+    @Test func `exactly one survivor may force a quorum, a voter if there is any`() throws {
         let bench = LockBench(seed: 55)
         bench.bootstrap(7)
         let isGrown = bench.run(atMost: .seconds(20)) {
             bench.machines[leader(of: bench)]?.node?.voters.count == 5
         }
         try #require(isGrown)
-        // All hear who votes.
+        // Let all nodes learn who the voters are.
         bench.run(for: RecoveryTests.lease)
         let voters = bench.machines[leader(of: bench)]?.node?.voters.map(LockBench.number) ?? []
         let others = (1...7).filter { !voters.contains($0) }

@@ -16,14 +16,14 @@ import Testing
     }
 
     @Test(arguments: RuleSchedules.Copy.allCases)
-    func `whatever a copy asks for, a holder that is cut off keeps what it runs`(
+    func `a cut-off holder keeps its task, whatever its duplicate requests`(
         copy: RuleSchedules.Copy
     ) {
         #expect(RuleSchedules(rule: .freesForCopies, isBroken: false).copy(copy) == [])
         #expect(RuleSchedules(rule: .freesForCopies, isBroken: true).copy(copy) != [])
     }
 
-    @Test func `what only a restored leader and one slow voter had is not lost`() {
+    @Test func `entries that only a restored leader and one slow voter had are not lost`() {
         #expect(RuleSchedules(rule: .leadsBehind, isBroken: false).rolledBackLeader() == [])
         #expect(RuleSchedules(rule: .leadsBehind, isBroken: true).rolledBackLeader() != [])
     }

@@ -6,8 +6,8 @@ import Model
 // MARK: - Copies of a data directory
 
 extension RuleSchedules {
-    /// A copy of the data directory comes up elsewhere, and asks in its node's name, while the node
-    /// itself is cut off.
+    /// A duplicate opens a session in its node's name from another machine, while the original is
+    /// cut off.
     func clonedDirectory() -> [String] {
         let bench = bench(4, claimer: 4)
         let opening = openingOfDuplicate(in: bench)
@@ -22,13 +22,13 @@ extension RuleSchedules {
         return bench.record.violations + (isFree ? [] : ["the task is stuck"])
     }
 
-    /// Two machines come up from an image that was made of a third one, which is gone.
+    /// Two machines boot from an image of a third machine, which is gone.
     func goldenImage() -> [String] {
         let bench = bench(4)
         bench.areMachinesAlike = true
         bench.crash(4)
         bench.clone(4)
-        // Others answer whoever they heard last.
+        // Peers reply to the duplicate that last sent to them.
         bench.mailboxes[4] = 104
         bench.run(for: .seconds(3))
         claim(bench, 104)
@@ -45,10 +45,10 @@ extension RuleSchedules {
         return bench.record.violations + (wasHeld ? [] : ["nobody ever held the task"])
     }
 
-    /// A copy of the leader's data directory claims while the leader stands still; then the leader leads
-    /// again, and opens a session in place of the copy's.
+    /// The leader's duplicate claims while the leader is cut off; then the original leads again,
+    /// and replaces the duplicate's session.
     func copyOfTheLeader() -> [String] {
-        // So long that no lease ends by itself.
+        // Long leases, so that none expires.
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(60)))
         bench.knowsCopies = true
         bench.bootstrap(3)
@@ -65,7 +65,7 @@ extension RuleSchedules {
         }
         bench.crash(copy)
         bench.mailboxes = [:]
-        // It opens no session before it leads: then the request does not travel.
+        // Drop the original's requests, so that it opens its session locally, as leader.
         _ = capture(bench, letsPass: false) { $0.from == original && isRequest($1) }
         for _ in 0..<20 where leader(of: bench) != original {
             bench.heal()
@@ -84,20 +84,18 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// A copy of a holder's data directory asks while the holder is cut off and runs on: its task
-    /// waits, before and after the lease; or the copy names the claim, and gives it back; or the task
-    /// may not run again.
+    /// Runs every case of `Copy`, in each of which a holder's duplicate opens a session while the
+    /// holder is cut off and keeps running.
     func copyOfACutOffHolder() -> [String] {
         Copy.allCases.flatMap(copy)
     }
 
-    /// What the copy does, and when.
     enum Copy: CaseIterable {
-        /// It names nothing, while the holder has its lease, or when that has expired.
+        /// The duplicate keeps no claim, and asks within the holder's lease or after it.
         case asksWithinTheLease, asksAfterTheLease
-        /// Its disk tells it of the claim, which it takes over and gives back.
+        /// The duplicate finds the claim on its disk, takes it over and releases it.
         case namesTheClaim
-        /// It names nothing, and the task ends when this attempt is lost.
+        /// The duplicate keeps no claim, and the task may not restart.
         case asksDuringTheLastAttempt
     }
 
@@ -111,8 +109,8 @@ extension RuleSchedules {
         }
     }
 
-    /// The holder may be about to start the task: it is lost once that can't be any more, also when
-    /// the holder goes on asking for its lease.
+    /// The task may be closed as lost only once its holder can no longer start it, even if the
+    /// holder keeps renewing.
     private func copyDuringTheLastAttempt(isCutOff: Bool) -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.restartPolicies[RuleSchedules.task] = .never
@@ -147,7 +145,7 @@ extension RuleSchedules {
         }
         var problems = bench.record.violations
         if bench.record.claimsElsewhere[104] != 1 { problems.append("the copy was not told") }
-        // The holder comes back to its claim; the copy has been found out by then.
+        // The duplicate has been stopped by now, and the holder returns to its claim.
         bench.crash(104)
         bench.mailboxes = [:]
         bench.heal()
@@ -180,7 +178,7 @@ extension RuleSchedules {
         return bench.record.violations + (isFree ? [] : ["the task is stuck"])
     }
 
-    /// A copy of a voter comes up beside the third one, while the two that are left go on.
+    /// A voter's duplicate is partitioned with the third voter, while the two others continue.
     func copyOfAVoter() -> [String] {
         let bench = bench(3)
         bench.knowsCopies = true
@@ -201,7 +199,7 @@ extension RuleSchedules {
         return bench.record.violations + (isHeld ? [] : ["nobody ever held the task"])
     }
 
-    /// A second machine with the identity of the fourth; what it asks for does not arrive by itself.
+    /// Starts a duplicate of machine 4, and returns its intercepted request to open a session.
     func openingOfDuplicate(in bench: LockBench) -> [LockBench.Wire] {
         let requests = capture(bench, letsPass: false) { $0.from == 104 && isRequest($1) }
         bench.clone(4)

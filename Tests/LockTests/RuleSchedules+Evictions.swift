@@ -3,7 +3,6 @@ import Model
 @testable import Lock
 @testable import LockHarness
 
-/// Nodes that are shut out for good.
 extension RuleSchedules {
     static func eviction(of number: Int, by author: Int) -> KeyRingChange.Kind {
         .eviction(
@@ -12,7 +11,7 @@ extension RuleSchedules {
                 time: WallTime(milliseconds: 1)))
     }
 
-    /// A holder is shut out, and goes on asking as if nothing had been.
+    /// A holder is evicted, and keeps sending requests.
     func evictedHolder() -> [String] {
         let bench = bench(4)
         let leader = leader(of: bench)
@@ -39,7 +38,7 @@ extension RuleSchedules {
         return problems
     }
 
-    /// Of three voters one is dead, and another one is shut out: from then on nobody hears it.
+    /// One of three voters is dead, and another is evicted and then cut off.
     func evictedVoterBesideADeadOne() -> [String] {
         let bench = bench(3)
         let leader = leader(of: bench)
@@ -61,7 +60,7 @@ extension RuleSchedules {
         return bench.record.grants == 1 ? bench.record.violations : ["the lock stands still"]
     }
 
-    /// Thief and owner renew the key of one node, each to a key of its own.
+    /// A thief and the owner both rotate one node's key, each to a different key.
     func twoRenewOneKey() -> [String] {
         let bench = bench(3)
         let number = (1...3).first { $0 != leader(of: bench) } ?? 0

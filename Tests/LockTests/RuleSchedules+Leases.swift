@@ -7,8 +7,8 @@ import Raft
 // MARK: - The leader
 
 extension RuleSchedules {
-    /// The leader is frozen and deposed; a holder that hears only the old one sends a renewal,
-    /// which the old leader answers on waking, before it knows.
+    /// The leader is frozen and deposed; on waking it handles a renewal from a holder that reaches
+    /// no other node, before it learns of its successor.
     func renewalByADeposedLeader() -> [String] {
         let bench = bench(4, claimer: 4)
         let old = leader(of: bench)
@@ -29,7 +29,7 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// The leader's operator has configured longer leases than those of the others.
+    /// The leader is configured with longer leases than the other nodes.
     func mixedLengths() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(3)))
         bench.otherConfigurations[1] = configuration(leaseLength: .seconds(12))
@@ -66,8 +66,8 @@ extension RuleSchedules {
         return bench.record.violations + problems
     }
 
-    /// The copy's opening waits for its commit; meanwhile the first machine renews its lease, and is
-    /// cut off.
+    /// While a duplicate's new session awaits its commit, the original renews its lease, and is cut
+    /// off.
     func renewalWhileReplaced() -> [String] {
         let bench = bench(4, claimer: 4)
         bench.areMachinesAlike = true
@@ -89,17 +89,17 @@ extension RuleSchedules {
         return bench.record.violations + (isDue && isFree ? [] : ["the schedule was not played"])
     }
 
-    /// One voter lags, one has its disk restored from a copy, and the complete one stops.
+    /// One voter lags, one has its disk restored from a backup, and the up-to-date voter stops.
     ///
-    /// The copy is one from a moment before, or from before its node had a vote.
+    /// The backup is from a moment before, or from before its node became a voter.
     func rolledBackVoter() -> [String] {
         rolledBackVoter(isEarly: false) + rolledBackVoter(isEarly: true) + rolledBackBootstrapNode()
             + rolledBackWithoutItsVote() + rolledBackLeader()
     }
 
-    /// A leader's disk is restored from a copy, and nobody has heard how far its log had come.
+    /// A leader's disk is restored from a backup, and no node has its commit watermark.
     ///
-    /// One voter has all of it, and is slow; the other one lags, and asks for votes first.
+    /// One voter has the whole log, but is slow; the other lags, and asks for votes first.
     func rolledBackLeader() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(20)))
         bench.bootstrap(5)
@@ -135,9 +135,9 @@ extension RuleSchedules {
         return problems + bench.record.violations
     }
 
-    /// All voters are replaced, and two come back who were never told that they vote no more.
+    /// All voters are replaced, and two return without knowing that they no longer vote.
     ///
-    /// One was cut off; the other one's disk is restored from a copy of before.
+    /// One was cut off; the other's disk is restored from an earlier backup.
     private func rolledBackWithoutItsVote() -> [String] {
         let bench = bench(6)
         let former = bench.machines[1]?.node?.engine.members.voters.map(LockBench.number) ?? []
@@ -156,7 +156,7 @@ extension RuleSchedules {
         bench.machines[2]?.disk = copy
         bench.heal()
         bench.start(2)
-        // For longer than every member's word counts after a start.
+        // Run past the period after a start in which any member's report counts.
         for _ in 0..<30 { claim(bench, 2) }
         let leads = former.filter { bench.machines[$0]?.node?.isLeader == true }
         let holds = bench.machines[4]?.running[RuleSchedules.task] != nil
@@ -164,7 +164,7 @@ extension RuleSchedules {
             + (leads.isEmpty ? [] : ["\(leads) lead, and vote no more"])
     }
 
-    /// The founder's disk comes back from when it voted alone, and no log reaches it at first.
+    /// The bootstrap node's disk is restored to when it voted alone; at first it gets no log.
     private func rolledBackBootstrapNode() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(60)))
         bench.bootstrap(2)
@@ -209,11 +209,11 @@ extension RuleSchedules {
         for _ in 0..<10 { claim(bench, 5) }
         var problems = bench.record.violations
         if leader(of: bench) != 0 { problems.append("a voter leads that lacks what is committed") }
-        // The complete one makes them whole again.
+        // The up-to-date voter repairs the others' logs.
         bench.start(complete)
         bench.run(for: .seconds(8))
         if leader(of: bench) != complete { problems.append("the complete one does not lead") }
-        // Its holder may have renewed in time.
+        // The holder may have renewed in time.
         bench.release(4, RuleSchedules.task)
         for _ in 0..<12 { claim(bench, 5) }
         if bench.record.grants < 2 { problems.append("the task is stuck") }
@@ -234,7 +234,7 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// Answers are long on their way; then the leader hears the holder no more.
+    /// Replies to the holder are delayed; then its messages stop reaching the leader.
     func slowAnswers() -> [String] {
         let bench = bench(4, claimer: 4)
         for number in 1...3 {
@@ -292,7 +292,7 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// A member that nobody has asked prolongs another one's lease.
+    /// A member sends an unsolicited renewal of another node's lease.
     func liar() -> [String] {
         let bench = bench(5, claimer: 4)
         bench.isolate(4)

@@ -6,7 +6,7 @@ import Model
 // MARK: - Paused tasks
 
 extension RuleSchedules {
-    /// Before a drop is applied its node returns, and then a copy of that node replaces the session.
+    /// Before a drop is applied, the holder returns, and then its duplicate replaces the session.
     func lateDrop() -> [String] {
         var driver = TableDriver()
         driver.table.mutation = configuration().mutation
@@ -36,7 +36,7 @@ extension RuleSchedules {
         return driver.notices.contains(.dropped(claim)) ? ["dropped under a valid lease"] : []
     }
 
-    /// A copy of the data directory replaces the session of a holder that is cut off, and runs on.
+    /// A duplicate replaces the session of a holder that is cut off and keeps running.
     func dropBesideACopy() -> [String] {
         let bench = pausingBench(4)
         claim(bench, 4)
@@ -46,7 +46,7 @@ extension RuleSchedules {
         return dropWithoutPatience(in: bench)
     }
 
-    /// The holder has not heard of the new generation, and its lease of the lost one is valid.
+    /// The holder has not learned of the new generation, and its old lease is still valid.
     func dropRightAfterRecovery() -> [String] {
         let bench = pausingBench(5)
         claim(bench, 5)
@@ -55,7 +55,7 @@ extension RuleSchedules {
         return dropWithoutPatience(in: bench)
     }
 
-    /// A paused voter begins the lock anew, and does not know that another node has taken its task.
+    /// A paused voter forces a new quorum, unaware that another node has taken its task.
     func recoveryOnAStaleTable() -> [String] {
         let bench = pausingBench(5)
         let first = leader(of: bench)
@@ -75,12 +75,12 @@ extension RuleSchedules {
         let isResumed = bench.run(atMost: Self.lease * 4) {
             bench.machines[holder].map { bench.isLive(Self.task, on: $0) } == true
         }
-        // A stale table has the older token, whatever the rule.
+        // Ignore falling tokens: a stale table has the older token, with or without the rule.
         let overlaps = bench.record.violations.filter { !$0.contains("fell from") }
         return overlaps + (isResumed ? [] : ["the task is stuck"])
     }
 
-    /// What a task table says of a machine's claim.
+    /// A machine's claim, as the task table would report it for recovery.
     private func attempt(of number: Int, in bench: LockBench) -> LockRecovery {
         var known = LockRecovery()
         known.attempts = [
@@ -100,7 +100,7 @@ extension RuleSchedules {
         return bench
     }
 
-    /// The leader gives up whatever it finds absent, as soon as it does.
+    /// Makes the leader drop every absent claim at once.
     private func dropWithoutPatience(in bench: LockBench) -> [String] {
         for _ in 0..<200 where bench.record.dropped.isEmpty {
             let leader = leader(of: bench)

@@ -7,10 +7,10 @@ import Raft
 // MARK: - Generations
 
 extension RuleSchedules {
-    /// A voter is cut off; then the two others die, and it is the only one left: it begins anew.
+    /// Cuts a voter off, kills the two others, and forces a new quorum on the survivor.
     ///
-    /// The fifth machine holds the task, and has renewed its lease after the last voter lost its
-    /// own. Nobody can ask it before.
+    /// Machine 5 holds the task, and renewed its lease after the last voter lost its own. The
+    /// recovery poll cannot reach it.
     func recoverOnLastVoter(in bench: LockBench, knowing known: LockRecovery = LockRecovery())
         -> Int
     {
@@ -25,7 +25,7 @@ extension RuleSchedules {
         return last
     }
 
-    /// Nobody has told of the task that is running; the new generation is asked for it.
+    /// The new generation does not know of a running task, and gets a claim request for it.
     func claimRightAfterRecovery() -> [String] {
         let bench = bench(5, claimer: 5)
         let last = recoverOnLastVoter(in: bench)
@@ -37,7 +37,7 @@ extension RuleSchedules {
         return bench.record.violations + (isFree ? [] : ["the task is stuck"])
     }
 
-    /// What the leader of the lost generation has sent arrives when the new one is under way.
+    /// A message from the lost generation's leader arrives after the new generation has begun.
     func messageOfALostGeneration() -> [String] {
         let bench = bench(5)
         let first = leader(of: bench)

@@ -15,7 +15,7 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// The guard hears of no shorter lease, and then the daemon dies.
+    /// The guard never gets the shorter lease, and then the daemon dies.
     func frozenGuard() -> [String] {
         let bench = twoNodes()
         bench.machines[2]?.isGuardFrozen = true
@@ -24,7 +24,7 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// The disk refuses the shorter lease, and the daemon restarts.
+    /// The shorter lease cannot be written to disk, and the daemon restarts.
     func restartWithTheLongLease() -> [String] {
         let bench = twoNodes()
         _ = dropLimits(in: bench)
@@ -73,7 +73,7 @@ extension RuleSchedules {
         return loseHolder(in: bench, to: 4)
     }
 
-    /// A copy of the holder's disk replaces its session, adopts the short lease, and is switched off.
+    /// The holder's duplicate replaces its session, confirms the short lease, and is switched off.
     func copyConfirms() -> [String] {
         let bench = twoNodes(onPartition: .wait)
         bench.filter = { wire, message in wire.from == 2 ? nil : message }
@@ -135,7 +135,7 @@ extension RuleSchedules {
         }
     }
 
-    /// Cuts the holder off, and lets another node ask for the task until it has it.
+    /// Cuts the holder off, and lets `heir` request the task until it is granted.
     private func loseHolder(in bench: LockBench, to heir: Int = 3) -> [String] {
         bench.isolate(2)
         for _ in 0..<50 where bench.record.grants < 2 {

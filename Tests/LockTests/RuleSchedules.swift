@@ -4,7 +4,7 @@ import Raft
 @testable import Lock
 @testable import LockHarness
 
-/// For each rule the schedule that breaks without it: what went wrong is returned.
+/// For each rule of the lock, a schedule that fails without it and returns the violations.
 struct RuleSchedules {
     let rule: LockMutation
     let isBroken: Bool
@@ -72,7 +72,7 @@ struct RuleSchedules {
         return configuration
     }
 
-    /// Settled machines; the first `claimer` holds the task.
+    /// A bench of settled machines, in which `claimer`, if any, holds the task.
     func bench(_ count: Int, claimer: Int? = nil) -> LockBench {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.bootstrap(count)
@@ -122,7 +122,7 @@ struct RuleSchedules {
         if case .request = message { true } else { false }
     }
 
-    /// Heartbeats pass, entries don't: nothing is committed, and the leader stays.
+    /// Strips the entries from appends, so that nothing is committed but the leader stays.
     func withoutEntries(_ message: LockMessage) -> LockMessage {
         guard case .raft(let raft) = message,
             case .append(let index, let term, _, let commit, let round, let quiescence) =
@@ -156,7 +156,7 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// A copy of the request arrives when its node has given the task back.
+    /// A duplicated claim request arrives after its node has released the task.
     private func lateCopyOfAcquire() -> [String] {
         let bench = bench(4)
         let copies = capture(bench, letsPass: true) { $0.from == 4 && isRequest($1) }
@@ -169,8 +169,8 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// A person declares a node gone, which comes back and takes the task again; then a copy of
-    /// the person's word arrives, and the node is cut off.
+    /// An operator forgets a node, which returns and claims the task again; then the node is cut
+    /// off, and a duplicate of the forget request arrives.
     private func lateForgetOfAnEarlierInstance() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.partitionPolicies[RuleSchedules.task] = .wait

@@ -5,7 +5,7 @@ import Testing
 @testable import Lock
 @testable import LockHarness
 
-/// Restarts, partitions and requests, schedule by schedule.
+/// Scripted scenarios of restarts, partitions and requests.
 @Suite struct SessionScheduleTests {
     private static let task = LockBench.task(1)
     private static let lease = LockConfiguration(profile: .local).leaseLength
@@ -28,14 +28,14 @@ import Testing
 
     // MARK: Restarts
 
-    @Test func `a daemon that restarts within its lease takes its claims over`() throws {
+    @Test func `a daemon that restarts within its lease keeps its claims`() throws {
         let bench = bench(4, claiming: [1, 2], on: 4)
         let machine = try #require(bench.machines[4])
         let token = try #require(machine.running[SessionScheduleTests.task])
         let old = try #require(machine.session)
         bench.crash(4)
         bench.run(for: .seconds(2))
-        // The second one ended while nobody looked: it is not named, and so given back.
+        // Task 2 ended while the daemon was down, so the new session releases its claim.
         machine.running[LockBench.task(2)] = nil
         bench.start(4)
         #expect(machine.node?.session?.id == old)
@@ -52,7 +52,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `after a restart of the machine no instant of before counts`() throws {
+    @Test func `a lease from before a reboot does not count`() throws {
         let bench = bench(4, claiming: [1], on: 4)
         bench.crash(4, isReboot: true)
         bench.run(for: .seconds(1))
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func `an opening of an earlier life that arrives late changes nothing`() throws {
+    @Test func `a late session opening from an earlier instance changes nothing`() throws {
         let bench = bench(4)
         let machine = try #require(bench.machines[4])
         var late: [LockBench.Wire] = []
@@ -145,7 +145,7 @@ import Testing
         #expect(bench.record.gone.count == 1)
         bench.acquire(leader(of: bench), [1])
         bench.run(for: .milliseconds(300))
-        // Nobody knows when it ends: the hint must not send others round in circles.
+        // The claim's end is unknown, so the retry hint must not cause rapid retries.
         #expect(
             bench.record.denials.last
                 == .heldBy(LockBench.id(4), token, retryAfter: SessionScheduleTests.lease))
@@ -158,7 +158,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `forgetting a node frees what waits for it, and is refused while it lives`() {
+    @Test func `forgetting a node frees its wait tasks, and is refused while it lives`() {
         let bench = LockBench(seed: 21)
         bench.partitionPolicies[SessionScheduleTests.task] = .wait
         bench.bootstrap(4)
@@ -180,7 +180,7 @@ import Testing
         #expect(bench.record.grants == 2)
     }
 
-    @Test func `a task that may not run again ends as lost when its node is`() {
+    @Test func `a task that may not restart is closed as lost when its node is lost`() {
         let bench = LockBench(seed: 21)
         bench.restartPolicies[SessionScheduleTests.task] = .never
         bench.bootstrap(4)
@@ -227,18 +227,18 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `what waits behind a request goes into one entry`() throws {
+    @Test func `operations queued behind a request go into one entry`() throws {
         let bench = bench(4)
         let node = try #require(bench.machines[leader(of: bench)]?.node)
         for task in 1...40 { bench.acquire(4, [task]) }
         bench.run(for: .milliseconds(300))
         #expect(bench.machines[4]?.running.count == 40)
-        // The first one alone, the thirty-nine others together.
+        // One entry for the first claim, and one for the other thirty-nine.
         #expect(bench.machines[leader(of: bench)]?.node?.appliedIndex == node.appliedIndex + 2)
     }
 
-    /// A person evicts two nodes while a claim is under way.
-    @Test func `changes of the ring of keys that gather are all agreed on`() {
+    /// An operator evicts two nodes while a claim is in flight.
+    @Test func `key-ring changes that queue up are all committed`() {
         let bench = bench(5)
         let author = leader(of: bench)
         bench.acquire(author, [1])
@@ -250,7 +250,7 @@ import Testing
         #expect(bench.machines[author]?.node?.ringChanges.count == 2)
     }
 
-    @Test func `sixty-four claims are one entry, and one more are two`() throws {
+    @Test func `sixty-four claims are one entry, and sixty-five are two`() throws {
         for (count, entries) in [(64, 1), (65, 2)] as [(Int, UInt64)] {
             let bench = bench(1)
             let before = try #require(bench.machines[1]?.node?.appliedIndex)
@@ -262,7 +262,7 @@ import Testing
         }
     }
 
-    @Test func `a batch of more than sixty-four tasks is our own bug`() async {
+    @Test func `a batch of more than sixty-four tasks traps`() async {
         await #expect(processExitsWith: .failure) {
             let bench = LockBench(seed: 1)
             bench.bootstrap(1)
@@ -270,19 +270,19 @@ import Testing
         }
     }
 
-    @Test func `a claim costs a way to the leader and back, and one round of appends`() {
+    @Test func `a claim costs a round trip to the leader, and one round of appends`() {
         let bench = bench(3)
         let asker = leader(of: bench) == 2 ? 3 : 2
         let begin = bench.now
         bench.acquire(asker, [1])
         let isGranted = bench.run(atMost: .seconds(1)) { bench.machines[asker]?.running.count == 1 }
         #expect(isGranted)
-        // Four ways of at most twice the delay, and one write of a follower.
+        // Four hops of at most twice the delay, and one write of a follower.
         let atMost = bench.delay * 8 + bench.syncTime
         #expect(Duration.nanoseconds(bench.now - begin) <= atMost + .microseconds(1))
     }
 
-    @Test(.slow) func `a queue that is full denies claims, and forgets the rest`() throws {
+    @Test(.slow) func `a full queue denies claims, and drops other requests`() throws {
         let bench = bench(2)
         bench.isolate(2)
         bench.acquire(2, [1])
@@ -295,7 +295,7 @@ import Testing
         #expect(bench.record.denials == [.notBefore(bench.configuration.requestTimeout)])
     }
 
-    /// So often a user cancels a task that nobody holds.
+    /// Cancels an unclaimed task `count` times.
     private func cancel(_ count: Int, in bench: LockBench, on number: Int) {
         let outcome = TaskOutcome(kind: .canceled)
         for _ in 0..<count { bench.step(number, .close(LockBench.task(9), nil, outcome)) }
@@ -324,7 +324,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `redirects are followed so often, and then the time-out is awaited`() throws {
+    @Test func `redirects are followed up to a limit, and then the timeout is awaited`() throws {
         let bench = bench(4)
         bench.isolate(4)
         var asked = 0
@@ -345,17 +345,17 @@ import Testing
         }
     }
 
-    @Test func `who knows no leader asks its guide, and anybody if that one is silent`() throws {
+    @Test func `a node that knows no leader asks its guide, then any member`() throws {
         for guide in 1...4 {
             var asked = try asked(with: LockBench.id(guide), times: 20)
-            // The fourth is no member.
+            // Node 4 is not a member.
             let first = asked.removeFirst()
             #expect(guide == 4 ? first != LockBench.id(4) : first == LockBench.id(guide))
             #expect(Set(asked) == Set((1...3).map(LockBench.id)))
         }
     }
 
-    /// Whom a newcomer to a cluster of three asks for a session, when nobody answers.
+    /// The nodes that a joiner to a cluster of three asks for a session, when none answers.
     private func asked(with guide: NodeID, times: Int) throws -> [NodeID] {
         let bench = bench(3)
         let members = try #require(bench.machines[1]?.node?.members.all)

@@ -33,7 +33,7 @@ import Testing
             driver.apply([open(1)], of: node) == [.opened(kept: [], leaseLength: .seconds(20))])
     }
 
-    @Test func `an opening names the last session, be it alive or not`() {
+    @Test func `opening a session must name the last session, whether alive or not`() {
         var driver = TableDriver()
         driver.apply([open(1)], of: node)
         #expect(driver.apply([open(2)], of: node) == [.succeeds(SessionID(1))])
@@ -53,10 +53,10 @@ import Testing
         #expect(driver.apply([acquire(1, for: 1)], of: node) == [.noSession])
     }
 
-    @Test func `a late opening of an earlier life does not displace the newer session`() {
+    @Test func `a late opening from an earlier instance does not displace the newer session`() {
         var driver = TableDriver()
         driver.apply([open(1)], of: node)
-        // Two lives of the node name the same predecessor: the first entry wins.
+        // Two instances of the node name the same predecessor: the first entry wins.
         driver.apply([open(3, after: 1)], of: node)
         driver.apply([acquire(1, for: 3)], of: node)
         #expect(driver.apply([open(2, after: 1)], of: node) == [.succeeds(SessionID(3))])
@@ -79,7 +79,7 @@ import Testing
         #expect(own == [.opened(kept: [stolen], leaseLength: .seconds(5))])
     }
 
-    @Test func `what another machine of a node has claimed is freed by a person, or by itself`() {
+    @Test func `a claim of a node's other machine is freed by forget, or by that machine`() {
         func waiting(_ elsewhere: UInt32) -> [LockResult] {
             [.opened(kept: [], leaseLength: .seconds(5), elsewhere: elsewhere)]
         }
@@ -106,7 +106,7 @@ import Testing
     }
 
     @Test(arguments: [RestartPolicy.never, .onNodeLoss])
-    func `what another machine has claimed stays with its session until that expires`(
+    func `another machine's claim stays with its session until that expires`(
         restart: RestartPolicy
     ) throws {
         var driver = TableDriver()
@@ -118,7 +118,7 @@ import Testing
         driver.apply([.acquire(request, SessionID(1))], of: node)
         let token = FencingToken(generation: 1, index: driver.index)
         let claim = ContainerID(task: request.task, token: token)
-        // A copy takes the place of the holder, which may be about to start the task.
+        // A duplicate replaces the holder, which may be about to start the task.
         #expect(
             driver.apply([open(2, keeping: [claim], after: 1, on: 2)], of: node)
                 == [.opened(kept: [], leaseLength: .seconds(5))])
@@ -130,7 +130,7 @@ import Testing
                     .acquire(request, SessionID(9)),
                     .close(request.task, nil, canceled, birth: request.birth),
                 ], of: other) == [held, held])
-        // Which of the two machines speaks can't be told: neither ends it, nor claims as before.
+        // The sender could be either machine, so it can neither end the claim nor acquire it.
         #expect(
             driver.apply(
                 [
@@ -158,7 +158,7 @@ import Testing
 
     // MARK: Lengths of leases
 
-    @Test func `after a change to shorter leases the longest stands until it is settled`() {
+    @Test func `after leases are shortened, the longest length counts until it is settled`() {
         var driver = TableDriver()
         driver.apply([.setLeaseLength(.seconds(2))], of: .none)
         #expect(driver.table.leaseLength == .seconds(2))
@@ -170,7 +170,7 @@ import Testing
         #expect(driver.table.longestLease == .seconds(1))
     }
 
-    @Test func `leases of no length are not set`() {
+    @Test func `a lease length of zero is ignored`() {
         var driver = TableDriver()
         driver.apply([.setLeaseLength(.zero)], of: .none)
         #expect(driver.table.leaseLength == .seconds(5))

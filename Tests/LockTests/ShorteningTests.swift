@@ -7,7 +7,7 @@ import Testing
 
 /// The long leases of a small cluster end soon after its third voter joins.
 @Suite struct ShorteningTests {
-    /// Each node may be the one that dies, the leader too, and its claim may be older than the third node.
+    /// Any node may die, including the leader, and its claim may predate the third node.
     @Test(arguments: [1, 2, 3])
     func `a node that dies five seconds after the third has joined is expired in one short lease`(
         victim: Int
@@ -49,7 +49,7 @@ import Testing
             bench.run(for: bench.random.duration(upTo: .milliseconds(300)))
             LockRandomTests.disturb(bench)
         }
-        // Whatever was promised last is put to the test.
+        // Kill the victim, to test the last lease that it was granted.
         bench.heal()
         for number in 1...4 { bench.start(number) }
         bench.run(for: .seconds(3))
@@ -62,7 +62,7 @@ import Testing
         let benches = (Array(0..<12) + [88, 132]).map { Self.grow(seed: $0) }
         #expect(benches.flatMap(\.record.violations) == [])
         #expect(benches.count { $0.record.shortenings > 0 } >= 6)
-        // About one seed in a hundred shows this bug. The search goes on when traces have changed.
+        // About one seed in a hundred shows this bug; search on in case the traces have changed.
         let isCaught = (88..<600).contains {
             !Self.grow(seed: $0, mutation: .confirmsBeforeGuard).record.violations.isEmpty
         }

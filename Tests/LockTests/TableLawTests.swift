@@ -4,13 +4,13 @@ import Testing
 
 @testable import Lock
 
-/// Laws of the table over random commands: deterministic, canonical, rising tokens, nothing odd.
+/// Laws of the table over random commands: deterministic, canonical, consistent, rising tokens.
 @Suite struct TableLawTests {
     /// Random commands of three nodes and a leader on six tasks.
     struct Source {
         var random: SeededGenerator
         var lastSessions: [NodeID: SessionID] = [:]
-        /// The sessions before the last ones: they may hold something yet.
+        /// Each node's previous session, which may still hold claims.
         var replaced: [NodeID: SessionID] = [:]
         var tokens: [TaskID: FencingToken] = [:]
         let nodes = (1...3).map { NodeID(Wide128(high: 1, low: $0)) }
@@ -87,7 +87,7 @@ import Testing
         }
     }
 
-    /// The lock as it is begun anew when only its holders are left.
+    /// The table after a forced quorum that knows only the held claims.
     private func withForcedQuorum(after lost: LockTable) -> LockTable {
         var recovery = LockRecovery()
         for (task, entry) in lost.entries.sorted(by: { $0.key < $1.key }) {
@@ -108,7 +108,7 @@ import Testing
     }
 
     @Test(.slow, arguments: 0..<30)
-    func `the same entries make the same table, from a snapshot too, in what is derived as well`(
+    func `the same entries give the same table and derived state, also from a snapshot`(
         seed: Int
     ) throws {
         var source = Source(seed: UInt64(seed))
@@ -138,7 +138,7 @@ import Testing
         #expect(first.notices == second.notices)
     }
 
-    /// Tokens rise per task, and no close is ever undone.
+    /// Checks that a task's token never falls.
     private func note(
         _ answers: [LockResult], to operations: [LockOperation], by node: NodeID,
         in source: inout Source
@@ -186,7 +186,7 @@ import Testing
         let node = NodeID(Wide128(high: 1, low: 1))
         let task = TaskID(Wide128(high: 7, low: 1))
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: node)
-        // `replay` counts once more: a node that guesses the index of its own entry.
+        // The node guesses its own entry's index; `replay` increments the index once more.
         let guess = FencingToken(generation: 1, index: driver.index + 2)
         let answers = driver.apply(
             [
@@ -205,12 +205,12 @@ import Testing
 
     // MARK: Bounds
 
-    @Test func `a full table takes no new task, and lets go of its old ones`() {
+    @Test func `a full table takes no new task, but closes and collects old ones`() {
         var driver = TableDriver()
         let node = NodeID(Wide128(high: 1, low: 1))
         let tasks = (1...3).map { TaskID(Wide128(high: 7, low: $0)) }
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: node)
-        // Room for exactly two: below the bound at the second, at it for the third.
+        // Room for exactly two tasks.
         driver.table.entriesSizeBytesMax = 2 * 80
         let answers = driver.apply(tasks.map { acquire($0) }, of: node)
         let token = FencingToken(generation: 1, index: driver.index)
@@ -251,7 +251,7 @@ import Testing
         for entry in entries { #expect(entry.encoded.count + 16 <= entry.sizeBytes) }
     }
 
-    @Test func `a rest is as long as its bound at most`() {
+    @Test func `a requested backoff is clamped to its bounds`() {
         for (asked, given) in [
             (LockTable.backoffMax, LockTable.backoffMax),
             (LockTable.backoffMax + .nanoseconds(1), LockTable.backoffMax), (.seconds(-1), .zero),

@@ -3,14 +3,13 @@ import Testing
 
 @testable import Lock
 
-/// BEFORE / COMPUTE / AFTER: who should vote.
 @Suite struct VoterChoiceTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
-        /// One letter a member: a alive, n alive since now, s suspect, d dead lately, D dead for
-        /// long, l left, g going, u alive and unheard of in the log.
+        /// One letter per member: a alive, n just joined, s suspect, d recently dead, D long dead,
+        /// l left, g leaving, u alive but unresponsive in Raft.
         let members: String
-        /// One letter a member: its zone; a dot for none.
+        /// One letter per member for its zone; a dot for none.
         var zones = ""
         let voters: [Int]
         let after: [Int]
@@ -129,7 +128,7 @@ import Testing
             replaceAfter: .seconds(20), now: now)
         let chosen = VoterChoice.choose(situation)
         #expect(chosen == row.after.map(VoterChoiceTests.id))
-        // Once it is so, it stays so.
+        // Choosing again changes nothing.
         situation.voters = chosen
         #expect(VoterChoice.choose(situation) == chosen)
     }

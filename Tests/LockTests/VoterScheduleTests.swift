@@ -5,7 +5,6 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// Voters over time: growth, loss, farewells and restarts.
 @Suite struct VoterScheduleTests {
     private static let task = LockBench.task(1)
 
@@ -30,7 +29,7 @@ import Testing
         bench.crash(number)
     }
 
-    /// Whether a machine knows of no change of voters that is under way.
+    /// Whether a machine knows of no voter change in progress.
     private func isSettled(_ number: Int, in bench: LockBench) -> Bool {
         guard let engine = bench.machines[number]?.node?.engine else { return false }
         return engine.members.outgoingVoters.isEmpty && engine.areMembersCommitted
@@ -49,7 +48,7 @@ import Testing
             bench.run(for: .seconds(2))
             #expect(voters(of: bench).count == count)
         }
-        // Whoever leaves, the others go on; the last two share one voter.
+        // The lock survives each departure; the last two members have one voter.
         for (number, count) in [(7, 5), (2, 5), (6, 3), (3, 3), (5, 1)] {
             leave(number, in: bench)
             let isSo = bench.run(atMost: .seconds(30)) { voters(of: bench).count == count }
@@ -66,14 +65,14 @@ import Testing
         let before = voters(of: bench)
         let dead = before.first { $0 != leader(of: bench) } ?? 0
         bench.crash(dead)
-        // Not before the change is over: until then the old majority has a say, too.
+        // Wait until the change is complete, since the old majority counts until then.
         let isReplaced = bench.run(atMost: .seconds(15)) {
             let voters = voters(of: bench)
             return !voters.contains(dead) && voters.count == 3
                 && voters.allSatisfy { isSettled($0, in: bench) }
         }
         #expect(isReplaced)
-        // A second loss is survived, since the first one was made good.
+        // The lock survives a second loss, since the first voter was replaced.
         let survivor = voters(of: bench).first { !before.contains($0) } ?? 0
         bench.crash(before.first { $0 != dead } ?? 0)
         bench.acquire(survivor, [1])
@@ -94,7 +93,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `a newcomer that never catches up is passed over`() {
+    @Test func `a candidate voter that never catches up is passed over`() {
         let bench = LockBench(seed: 44)
         bench.bootstrap(5)
         let outside = [1, 2, 3, 4, 5].filter { !voters(of: bench).contains($0) }
@@ -123,19 +122,19 @@ import Testing
         return bench
     }
 
-    @Test func `a newcomer that never catches up is not held against the others`() {
+    @Test func `a joiner that never catches up does not block other candidates`() {
         let bench = benchWithADeafJoiner()
         bench.add(4)
         #expect(bench.run(atMost: .seconds(5)) { voters(of: bench) == [1, 2, 4] })
     }
 
-    @Test func `a newcomer that was passed over votes once it has caught up`() {
+    @Test func `a joiner that was passed over votes once it has caught up`() {
         let bench = benchWithADeafJoiner()
         bench.filter = nil
         #expect(bench.run(atMost: .seconds(5)) { voters(of: bench) == [1, 2, 3] })
     }
 
-    /// Has the fourth node take the place of a voter whose part in the log is cut off for a while.
+    /// Blocks a voter's Raft messages until the fourth node replaces it, and returns that voter.
     @discardableResult
     private func replaceSilentVoter(in bench: LockBench) -> Int {
         let silent = voters(of: bench).first { $0 != leader(of: bench) } ?? 0
@@ -160,7 +159,7 @@ import Testing
         #expect(bench.run(atMost: .seconds(45)) { voters(of: bench) == [1, 2, 3] })
     }
 
-    /// A voter that was away for a moment longer than a silent one is waited for.
+    /// The voter is down for slightly longer than `replaceAfter`.
     @Test func `a voter that is back before it is replaced keeps its vote`() throws {
         let bench = LockBench(seed: 52)
         bench.bootstrap(4)
@@ -172,7 +171,7 @@ import Testing
         bench.start(others[0])
         bench.run(for: .seconds(1))
         #expect(voters(of: bench) == before)
-        // It is there for the next loss.
+        // The returned voter lets the lock survive the next loss.
         bench.crash(others[1])
         let isReplaced = bench.run(atMost: .seconds(10)) {
             voters(of: bench) == (1...4).filter { $0 != others[1] }
@@ -192,7 +191,7 @@ import Testing
         #expect(bench.run(atMost: .seconds(12)) { voters(of: bench) == [1, 2, 3] })
     }
 
-    @Test func `a voter that was replaced while it was away blames no disk`() {
+    @Test func `a voter replaced while it was away does not report a rolled-back disk`() {
         let bench = LockBench(seed: 54)
         bench.bootstrap(4)
         let absent = voters(of: bench).first { $0 != leader(of: bench) } ?? 0
@@ -207,7 +206,7 @@ import Testing
 
     // MARK: Evictions
 
-    /// Machines of which the last looks alive and is not reached by the log: it can't take a seat.
+    /// A bench whose last machine looks alive but gets no log, so it cannot become a voter.
     private func bench(of count: Int, seed: UInt64) -> LockBench {
         let bench = LockBench(seed: seed)
         bench.filter = { wire, message in
@@ -225,7 +224,7 @@ import Testing
         bench.acquire(others[0], [1])
         #expect(bench.run(atMost: .seconds(2)) { bench.record.grants == 1 })
         #expect(bench.record.ringChangeAnswers.isEmpty)
-        // It is done as soon as somebody can take the seat.
+        // The eviction completes as soon as another node can replace the voter.
         bench.filter = nil
         #expect(bench.run(atMost: .seconds(5)) { !bench.record.ringChangeAnswers.isEmpty })
         #expect(bench.record.ringChangeAnswers.map(\.answer) == [.agreed])
@@ -260,9 +259,9 @@ import Testing
         #expect(bench.record.lapses == 0)
     }
 
-    // MARK: Farewells
+    // MARK: Departures
 
-    /// Shorter than any silence after which a voter would campaign by itself.
+    /// A time limit for a handover, shorter than any election timeout.
     private static let handOver: Duration = .milliseconds(100)
 
     @Test func `a leader that leaves hands over before it goes`() {
@@ -290,7 +289,7 @@ import Testing
         #expect(bench.run(atMost: .seconds(5)) { leads(bench, anybodyBut: old) })
     }
 
-    @Test func `who stays after all keeps its vote, and votes on`() {
+    @Test func `a voter that cancels its leave keeps its vote`() {
         let bench = LockBench(seed: 52)
         bench.bootstrap(3)
         let old = leader(of: bench) == 3 ? 2 : 3
@@ -305,8 +304,8 @@ import Testing
         leave(old, in: bench)
     }
 
-    /// Found with `simulate run --faults leave,…`: nobody had told it that it votes no more.
-    @Test func `who was replaced finds the leader to leave, though it has no session`() {
+    /// Found with `simulate run --faults leave,…`: the node never learned that it was replaced.
+    @Test func `a replaced voter finds the leader to leave, though it has no session`() {
         let bench = LockBench(seed: 53)
         bench.bootstrap(4)
         let old = replaceSilentVoter(in: bench)

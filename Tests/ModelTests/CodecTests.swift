@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test(arguments: [Int64.min, -1, 0, 1, 63, -64, .max])
-    func `a signed integer comes back`(value: Int64) throws {
+    func `a signed integer round-trips`(value: Int64) throws {
         var writer = ByteWriter()
         writer.signed(value)
         var reader = ByteReader(writer.bytes)
@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test(arguments: [0, 1, 127, 128, 16_383, 16_384])
-    func `a field's size stands before its content, however long that is`(count: Int) throws {
+    func `a field's size precedes its content, however long that is`(count: Int) throws {
         var writer = ByteWriter()
         writer.byte(7)
         writer.field(3) { $0.raw(Array(repeating: 5, count: count)) }
@@ -76,7 +76,7 @@ import Testing
         #expect(writer.bytes == plain.bytes)
     }
 
-    @Test func `fields must rise`() {
+    @Test func `field tags must rise`() {
         var writer = ByteWriter()
         writer.field(2) { $0.byte(1) }
         writer.field(1) { $0.byte(1) }
@@ -109,7 +109,7 @@ import Testing
     }()
 
     @Test(arguments: [TaskSpec(command: ["true"]), full])
-    func `a spec comes back as it was`(spec: TaskSpec) throws {
+    func `a spec round-trips`(spec: TaskSpec) throws {
         #expect(try TaskSpec(decoding: spec.encoded) == spec)
     }
 

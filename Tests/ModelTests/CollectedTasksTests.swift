@@ -1,13 +1,13 @@
 import Model
 import Testing
 
-/// Tasks that are known to be collected by their ID, too.
+/// The bounded set of recently collected task IDs.
 @Suite struct CollectedTasksTests {
     private static func task(_ number: UInt64) -> TaskID {
         TaskID(Wide128(high: 7, low: number))
     }
 
-    @Test func `the last tasks are remembered, as many as the bound says, and no more`() throws {
+    @Test func `the most recent tasks are remembered, up to the bound`() throws {
         var tasks = CollectedTasks()
         let most = UInt64(CollectedTasks.countMax)
         for number in 1...most { tasks.insert(Self.task(number)) }
@@ -21,7 +21,7 @@ import Testing
         #expect(decoded == tasks && decoded.encoded == tasks.encoded)
     }
 
-    @Test func `one task more than the bound, or one twice, is no snapshot`() {
+    @Test func `a snapshot with too many tasks, or a repeated one, is refused`() {
         for count in [UInt64(CollectedTasks.countMax), UInt64(CollectedTasks.countMax) + 1] {
             var writer = ByteWriter()
             writer.list(1...count) { Self.task($1).encode(into: &$0) }

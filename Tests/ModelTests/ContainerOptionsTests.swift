@@ -22,7 +22,7 @@ import Testing
         return spec
     }
 
-    @Test func `all options come back from their bytes`() throws {
+    @Test func `all options round-trip`() throws {
         let spec = Self.everything
         #expect(try TaskSpec(decoding: spec.encoded) == spec)
         #expect(spec.isReadable)
@@ -41,7 +41,7 @@ import Testing
         return try TaskSpec(decoding: whole.bytes)
     }
 
-    @Test func `what must be understood is told from what may be passed over`() throws {
+    @Test func `unknown fields are classed as required or as ignorable`() throws {
         let spec = try newer(200)
         #expect(spec.fieldsNotUnderstood == [200])
         #expect(try TaskSpec(decoding: spec.encoded) == spec)
@@ -62,12 +62,12 @@ import Testing
         ("TERM", 15), ("sigusr1", 10), ("9", 9), ("RTMIN", 34), ("SIGRTMIN+3", 37),
         ("rtmax-1", 63), ("64", 64),
     ])
-    func `a signal has a number`(row: (String, Int32)) {
+    func `a signal name parses to its number`(row: (String, Int32)) {
         #expect(SignalName.number(row.0) == row.1)
     }
 
     @Test(arguments: ["", "0", "65", "-1", "SIG", "NOPE", "RTMIN+31", "RTMAX--1", "TERM "])
-    func `what is no signal has none`(text: String) {
+    func `an invalid signal name has no number`(text: String) {
         #expect(SignalName.number(text) == nil)
     }
 
@@ -100,16 +100,16 @@ import Testing
     }
 
     @Test(arguments: ["/a", "/tmp", "/var/lib/x", "/dev/shm"])
-    func `a mount may be there`(path: String) {
+    func `valid mount targets are accepted`(path: String) {
         #expect(ContainerOptions.isMountTarget(path))
     }
 
     @Test(arguments: ["", "/", "a", "/proc", "/proc/1", "/sys/x", "/a/../b", "//proc", "/./proc"])
-    func `a mount may not be there`(path: String) {
+    func `invalid mount targets are refused`(path: String) {
         #expect(!ContainerOptions.isMountTarget(path))
     }
 
-    @Test func `usage comes back from its bytes`() throws {
+    @Test func `usage round-trips`() throws {
         let usage = ResourceUsage(
             cpuMicroseconds: 1, memoryPeakBytes: .max, readBytes: 0, writtenBytes: 7)
         let sample = UsageSample(usage: usage, memoryBytes: 5, processCount: .max)

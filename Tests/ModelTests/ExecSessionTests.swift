@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-/// What waits in a call, at its bounds and one past them, and what calls are on the wire.
+/// The buffers of an exec session at and past their bounds, and its wire format.
 @Suite struct ExecSessionTests {
     @Test func `output is handed over in order, and again until it is confirmed`() throws {
         var buffer = ExecOutputBuffer()
@@ -28,7 +28,7 @@ import Testing
         #expect(nothing.runs.isEmpty && nothing.next == 4)
     }
 
-    @Test func `output waits up to its bound, and not one byte more`() throws {
+    @Test func `output is buffered up to its bound, and not one byte more`() throws {
         var buffer = ExecOutputBuffer()
         let most = ExecOutputBuffer.sizeBytesMax
         buffer.append(Array(repeating: 1, count: most), of: .stdout)
@@ -43,7 +43,7 @@ import Testing
         #expect(place == UInt64(most) && buffer.room == most)
     }
 
-    @Test func `a program that changes streams all the time waits sooner`() {
+    @Test func `a program that keeps switching streams fills the buffer sooner`() {
         var buffer = ExecOutputBuffer()
         for index in 0..<ExecOutputBuffer.runsMax {
             #expect(buffer.room > 0)
@@ -54,7 +54,7 @@ import Testing
         #expect(buffer.end == UInt64(ExecOutputBuffer.runsMax))
     }
 
-    @Test func `input that comes again changes nothing, and none is passed over`() {
+    @Test func `repeated input changes nothing, and input after a gap is refused`() {
         var buffer = ExecInputBuffer()
         func take(_ bytes: [UInt8], _ place: UInt64, _ isEnd: Bool) -> Bool {
             buffer.take(bytes, at: place, isEnd: isEnd)
@@ -73,7 +73,7 @@ import Testing
         #expect(buffer.waiting == [4] && buffer.taken == 4)
     }
 
-    @Test func `input waits up to its bound, and its end with it`() {
+    @Test func `input is buffered up to its bound, together with its end`() {
         var buffer = ExecInputBuffer()
         func take(_ bytes: [UInt8], _ place: UInt64, _ isEnd: Bool) -> Bool {
             buffer.take(bytes, at: place, isEnd: isEnd)
@@ -119,7 +119,7 @@ import Testing
             next: 2, end: .failed(ContainerFailure(code: 127, message: "none"))),
     ]
 
-    @Test func `commands and answers come back from their bytes`() throws {
+    @Test func `commands and answers round-trip`() throws {
         for command in Self.commands {
             var writer = ByteWriter()
             command.encode(into: &writer)
@@ -138,7 +138,7 @@ import Testing
         #expect(throws: CodecError.self) { try ExecSessionReply(decoding: [5, 4, 0]) }
     }
 
-    @Test func `what is larger than its bound is not read`() {
+    @Test func `oversized messages are refused`() {
         var long = ExecProgram(command: ["a"])
         long.environment = Array(repeating: "a=b", count: ExecProgram.listCountMax + 1)
         var large = ExecProgram(command: ["a"])

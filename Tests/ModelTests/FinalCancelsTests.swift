@@ -15,9 +15,9 @@ import Testing
         #expect(OutcomeReason(stored: "\0k" + field).cancels == nil)
     }
 
-    /// The start takes four bytes, and so does each range.
+    /// The first chunk number takes four bytes, and so does each range.
     @Test(arguments: [0, 1])
-    func `ranges without room are left out`(extra: Int) {
+    func `ranges that do not fit are left out`(extra: Int) {
         let count = FinalCancels.sizeBytesMax / 4 - 1
         let ranges = (0..<count + extra).map { 1_000 + 2 * $0..<1_001 + 2 * $0 }
         let text = String(repeating: "x", count: 140)

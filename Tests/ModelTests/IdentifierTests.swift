@@ -12,7 +12,7 @@ import Testing
         #expect("89ab".contains(text[19]))
     }
 
-    @Test func `an identifier's text comes back`() throws {
+    @Test func `an identifier's text round-trips`() throws {
         var generator = SeededGenerator(seed: 4)
         let task = TaskID(at: WallTime(milliseconds: 77), using: &generator)
         #expect(TaskID(task.description) == task)
@@ -24,7 +24,7 @@ import Testing
         "", "x", "0190-1", "01900000-0000-7000-8000-00000000000g",
         "+1900000-0000-7000-8000-000000000000", "01900000-0000-7000-8000-0000000000000",
     ])
-    func `what is no UUID is refused`(text: String) {
+    func `a malformed UUID is refused`(text: String) {
         #expect(TaskID(text) == nil)
     }
 
@@ -112,7 +112,7 @@ import Testing
 }
 
 @Suite struct DeadlineTests {
-    @Test func `the earliest of several deadlines counts, and none is later than any`() {
+    @Test func `the earliest of several deadlines counts, and nil is later than any`() {
         var next: Instant?
         next.bringForward(to: nil)
         #expect(next == nil)

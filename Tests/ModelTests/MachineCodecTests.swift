@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-/// How faults of machines and figures of GPUs travel.
+/// The encoding of machine faults and GPU readings.
 @Suite struct MachineCodecTests {
     private func copy(_ faults: [MachineFault]) throws -> [MachineFault] {
         var writer = ByteWriter()
@@ -11,7 +11,7 @@ import Testing
     }
 
     @Test(arguments: MachineFault.Kind.allCases)
-    func `faults come back up to their bounds`(kind: MachineFault.Kind) throws {
+    func `faults round-trip up to their bounds`(kind: MachineFault.Kind) throws {
         let subject = String(repeating: "x", count: MachineFault.subjectSizeBytesMax)
         let most = Array(repeating: MachineFault(kind, subject), count: MachineFault.countMax)
         #expect(try copy(most) == most)

@@ -168,7 +168,7 @@ import Testing
 
     @Test(arguments: [
         ("the image 0a1b can't be had: no node\0u", "could not fetch image 0a1b: no node"),
-        // Released clients choose their exit code and their advice by these two.
+        // Released clients match these two texts to choose their exit code and advice.
         ("used up its run time of 5.0 s; a note", "used up its run time of 5.0 s; a note"),
         ("out of memory: it ran out", "out of memory: it ran out"),
         ("its node was lost\0u", "its node was lost"), ("\0u", ""),

@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-/// When a task is run again: each policy on each end.
+/// Whether a task restarts, for each policy and each way of ending.
 @Suite struct RestartPolicyTests {
     /// Whether another attempt follows (success, failure, loss), after `failures` earlier ones.
     private struct Row {
@@ -12,7 +12,7 @@ import Testing
         var loss: Bool
     }
 
-    @Test func `each policy on each end`() {
+    @Test func `each policy decides correctly after a success, a failure and a loss`() {
         let rows = [
             Row(policy: .never, failures: 0, success: false, failure: false, loss: false),
             Row(policy: .onNodeLoss, failures: 0, success: false, failure: false, loss: true),
@@ -43,7 +43,7 @@ import Testing
         #expect(!spec.runsAgain(after: end, AttemptCount(used: 3, failures: 0)))
     }
 
-    @Test func `what never ran does not count, and counts do not overflow`() {
+    @Test func `an attempt that never ran does not count, and counts do not overflow`() {
         let count = AttemptCount(used: 2, failures: 1)
         #expect(count.next(after: nil) == count)
         #expect(count.next(after: .loss) == AttemptCount(used: 3, failures: 1))
@@ -57,7 +57,7 @@ import Testing
         RestartPolicy.never, .onNodeLoss, .always, .onFailure(restartsMax: nil),
         .onFailure(restartsMax: 1), .onFailure(restartsMax: .max),
     ])
-    func `a policy is read as it was written`(policy: RestartPolicy) throws {
+    func `a policy round-trips`(policy: RestartPolicy) throws {
         #expect(try RestartPolicy(decoding: policy.encoded) == policy)
     }
 }

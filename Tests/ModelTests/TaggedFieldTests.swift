@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-/// What a newer version has written comes back as it came.
+/// Fields written by a newer version survive decoding and re-encoding.
 @Suite struct TaggedFieldTests {
     private func fields(_ tags: [UInt64]) -> [UInt8] {
         var writer = ByteWriter()
@@ -20,9 +20,9 @@ import Testing
         #expect(writer.bytes == fields((known + unknown).sorted()))
     }
 
-    /// Found by fuzzing: such a spec was written again with its fields out of order.
+    /// Found by fuzzing: a spec with an unknown field was re-encoded with its fields out of order.
     @Test(arguments: [0, 16, 33, 53, 200] as [UInt64])
-    func `a spec with a field of a newer version comes back byte for byte`(tag: UInt64) throws {
+    func `a spec with a field of a newer version round-trips byte for byte`(tag: UInt64) throws {
         var spec = TaskSpec(command: ["a"])
         spec.rootfs = .image(try #require(ImageName("busybox")), nil)
         spec.unknownFields = fields([tag])

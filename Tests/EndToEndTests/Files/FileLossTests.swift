@@ -6,7 +6,7 @@ import Testing
 /// Files and logs in clusters whose nodes share no folder with the user, and fail one by one.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct FileLossTests {
-    @Test(.slow) func `a C project is built remotely, and no lost node takes files or logs along`()
+    @Test(.slow) func `a C project is built remotely, and losing a node loses no files or logs`()
         async throws
     {
         try await Checkout.withScratchDirectory { home in
@@ -82,7 +82,7 @@ struct FileLossTests {
     private func loseNodes(_ cluster: TestCluster, _ shell: UserShell) async throws {
         let (submitter, worker) = (cluster.nodes[0], cluster.nodes[3])
         let others = Array(cluster.nodes[1...2])
-        // The first task fills the worker, so that the second cannot start while its submitter lives.
+        // The first task fills the worker, so the second starts only after node 0 has died.
         let id = try await shell.run(
             #"""
             place='--constraint role=worker --cpus 2'

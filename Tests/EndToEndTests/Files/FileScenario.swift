@@ -1,4 +1,4 @@
-/// Something that a user does with files, as a script for `UserShell` that fails if it goes wrong.
+/// A `UserShell` script that does something with files, and fails if the result is wrong.
 ///
 /// `SHARED` is a folder that tasks may mount, and `IMAGE` an image with only a shell and `id`.
 struct FileScenario: Sendable {

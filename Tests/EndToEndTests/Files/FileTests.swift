@@ -68,7 +68,7 @@ struct FileTests {
             """#)
     }
 
-    /// Kills a client whose upload is stuck, after a second one on a terminal has shown its progress.
+    /// Kills a client whose upload is stuck, once a second client on a terminal has shown progress.
     private func interruptUpload(_ shell: UserShell) async throws {
         let (sizeBytes, passedBytes) = (32 << 20, 24 << 20)
         try await shell.run("head -c \(sizeBytes) /dev/urandom >large")

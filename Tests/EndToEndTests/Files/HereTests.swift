@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What `--here` sends of a real project, and what the client says about the rest.
+/// Which files of a real project `--here` uploads, and what the client says about the rest.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct HereTests {
     private static let worktree = #"""

@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What `status` prints about kept work is true, and its commands work as they stand.
+/// `status` reports a task's saved work correctly, and the commands that it prints work as is.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct KeptWorkTripTests {
-    /// `printed TASK LINE LABEL` is the first command with that label below a line of `status`.
+    /// `printed TASK LINE LABEL` prints the first command with LABEL below LINE in `status` output.
     private static let helpers = #"""
         printed() { client status "$1" | sed -n "/^$2/,\$s/^  $3: *//p" | head -n 1 | grep .; }
         shows() { client status "$1" | grep -q "$2"; }
@@ -44,7 +44,7 @@ struct KeptWorkTripTests {
             """#)
     }
 
-    @Test func `a script that exits on the stop signal does not vouch for its child's save`()
+    @Test func `a checkpoint is set aside if the script exits while its child is still saving`()
         async throws
     {
         try await run(
@@ -57,7 +57,7 @@ struct KeptWorkTripTests {
             """#)
     }
 
-    @Test func `a desk names the file that it was writing, however short the next attempt is`()
+    @Test func `live sync names the file that was being written, however short the next attempt`()
         async throws
     {
         try await run(
@@ -117,7 +117,7 @@ struct KeptWorkTripTests {
     }
 
     @Test
-    func `the command for a running task resumes from a checkpoint that its cancel displaces`()
+    func `the printed resume command works even if its cancel displaces that checkpoint`()
         async throws
     {
         try await run(

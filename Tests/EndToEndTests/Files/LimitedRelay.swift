@@ -2,7 +2,7 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// Passes connections on to a node's socket, up to a limit; beyond it, large requests get stuck.
+/// Relays connections to a node's socket up to a byte limit; beyond it, large requests stall.
 final class LimitedRelay: Sendable {
     private let bytesLeft: Atomic<Int>
     private typealias Connection = NIOAsyncChannel<ByteBuffer, ByteBuffer>

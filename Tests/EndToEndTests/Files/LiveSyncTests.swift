@@ -5,10 +5,10 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// What somebody saves in an attached task comes home while it runs, and survives its node.
+/// Files saved in an attached task are synced back while it runs, and survive its node's loss.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct LiveSyncTests {
-    /// `start OPTION…` stays with a server that keeps `server.log` open; `work SCRIPT` runs in it.
+    /// `start OPTION…` attaches to a server that holds `server.log` open; `work SCRIPT` execs.
     private static let helpers = #"""
         start() {
             client run --name desk --here -p 0:8000 "$@" \
@@ -22,7 +22,7 @@ struct LiveSyncTests {
 
         """#
 
-    /// Runs `body` beside an attached desk, which it must end.
+    /// Runs `body` while a live-sync task is attached; `body` must end the task.
     private func attend(
         _ shell: UserShell, options: String = "", _ body: () async throws -> Void
     ) async throws {
@@ -36,7 +36,7 @@ struct LiveSyncTests {
         UserShell(folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
     }
 
-    @Test func `a notebook survives a drain and a lost node, and an edit at home survives it`()
+    @Test func `a notebook survives a drain and a lost node, and local edits are kept`()
         async throws
     {
         try await TestCluster.run(
@@ -89,7 +89,7 @@ struct LiveSyncTests {
         }
     }
 
-    @Test func `patterns hold, and what the task removes or undoes does not stay`() async throws {
+    @Test func `live sync obeys patterns, and follows removals and reverts`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let shell = userShell(in: cluster)
             try await shell.run("echo 0 >undone.nb")

@@ -93,7 +93,7 @@ struct LocalSafetyTests {
         """#,
     ]
 
-    @Test func `downloads keep what exists only here`() async throws {
+    @Test func `downloads keep files that exist only locally`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             for (name, script) in Self.scripts.sorted(by: <) {
                 let folder = cluster.folder.appendingPathComponent(name)

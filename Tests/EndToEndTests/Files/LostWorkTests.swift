@@ -6,7 +6,7 @@ import Testing
 /// Files that were never stored, or whose store is damaged, with real daemons and the real client.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct LostWorkTests {
-    /// `detach NAME WORD…` runs a task to its end, and `kept COUNT` counts the first node's kept folders.
+    /// `detach NAME WORD…` runs a task to its end; `kept COUNT` counts unstored folders.
     private static let helpers = #"""
         detach() { client run -d --name "$@"; client wait "$1" || true; }
         kept() { [ "$(ls "$DATA/unstored" | wc -l)" = "$1" ]; }
@@ -14,7 +14,7 @@ struct LostWorkTests {
 
         """#
 
-    /// Who runs the nodes: root, and with the slow tests also an ordinary user.
+    /// The users who run the nodes: root, and in slow tests also an unprivileged user.
     private static let owners: [TestUser.Kind?] =
         runsSlowTests && TestUser.canBeMade ? [nil, .withOthers] : [nil]
 
@@ -49,7 +49,7 @@ struct LostWorkTests {
             await kept 0
             """#
 
-    @Test func `the other files of a task with a huge sparse file come home, through any node`()
+    @Test func `the other files of a task with a huge sparse file download through any node`()
         async throws
     {
         try await TestCluster.run(of: 2, ownOptions: [1: ["--no-tasks"]]) { cluster in
@@ -58,7 +58,7 @@ struct LostWorkTests {
     }
 
     @Test(.skipped(for: TestUser.obstacle), arguments: TestUser.Kind.allCases)
-    func `a rootless node keeps them too`(kind: TestUser.Kind) async throws {
+    func `a rootless node also copes with a sparse file`(kind: TestUser.Kind) async throws {
         try await Checkout.withScratchDirectory { folder in
             try await TestCluster.run(of: 1, user: try TestUser(kind, in: folder)) { cluster in
                 try await shell(cluster).run(Self.sparseFiles)
@@ -67,7 +67,7 @@ struct LostWorkTests {
     }
 
     @Test(arguments: owners)
-    func `a result that has no room twice comes home, and discard frees the disk`(
+    func `a result too large to store twice still downloads, and discard frees the disk`(
         owner: TestUser.Kind?
     ) async throws {
         let mount = MountPoint()
@@ -177,7 +177,7 @@ struct LostWorkTests {
                 """#)
     }
 
-    @Test func `that holds for an array, and beside a checkpoint`() async throws {
+    @Test func `a cancel in a pause keeps array and checkpoint files`() async throws {
         try await cutOff(
             as: nil, "--array 1",
             before: #"""
@@ -226,7 +226,7 @@ struct LostWorkTests {
     }
 
     @Test(arguments: owners)
-    func `an attempt that completed unheard outranks its canceled rerun`(owner: TestUser.Kind?)
+    func `an attempt completed in an outage beats its canceled rerun`(owner: TestUser.Kind?)
         async throws
     {
         try await cutOff(
@@ -249,7 +249,7 @@ struct LostWorkTests {
                 """#)
     }
 
-    /// Leaves a result of three files that share no blob.
+    /// A script that produces a result of three files that share no blob.
     private static let damage =
         helpers + #"""
             detach job --here sh -c 'for name in a b c; do head -c 3M /dev/urandom >$name; done; cksum a b c'
@@ -257,7 +257,7 @@ struct LostWorkTests {
             """#
 
     @Test(arguments: owners)
-    func `a damaged blob costs only its files, and the result is named`(owner: TestUser.Kind?)
+    func `a damaged blob loses only its files, and is reported`(owner: TestUser.Kind?)
         async throws
     {
         try await run(as: owner) { user in
@@ -278,7 +278,7 @@ struct LostWorkTests {
         }
     }
 
-    @Test func `two damaged copies repair each other, and a last copy is named`() async throws {
+    @Test func `two damaged copies repair each other, and a last copy is reported`() async throws {
         try await TestCluster.run(
             of: 3, options: TestCluster.shortLease,
             ownOptions: [1: ["--no-tasks"], 2: ["--no-tasks"]]
@@ -288,7 +288,7 @@ struct LostWorkTests {
             let files = try await cluster.nodes[0].status(of: "job").outputs?.files
             let holder = try #require(cluster.nodes.dropFirst().first { $0.stores(files) })
             let other = try #require(cluster.nodes.dropFirst().first { $0.name != holder.name })
-            // Each node knows of its damage before it can ask the other.
+            // Mark both copies as damaged before either node can ask the other for blobs.
             for (number, node) in [cluster.nodes[0], holder].enumerated() {
                 await node.stop()
                 try await shell.run(
@@ -316,7 +316,7 @@ struct LostWorkTests {
     }
 
     @Test(arguments: owners)
-    func `a result without room for a second copy is named, and so is its loss`(
+    func `a result without room for a second copy is reported, and so is its loss`(
         owner: TestUser.Kind?
     ) async throws {
         let full = ["--no-tasks", "--files-max", "16M"]

@@ -7,7 +7,7 @@ import Testing
     .sharesCore, .needsContainers, .needs("git"), .needs("python3"), .needs("script"),
     .needs("slirp4netns"), .timeLimit(.minutes(30)))
 struct ProjectTests {
-    @Test func `files are as at home`() async throws { try await play(Self.files) }
+    @Test func `files behave as in a local run`() async throws { try await play(Self.files) }
 
     @Test func `variables, defaults and arrays work as typed`() async throws {
         try await play(Self.settings)
@@ -34,10 +34,10 @@ struct ProjectTests {
         }
     }
 
-    /// Makes a project.
+    /// Creates a project.
     ///
-    /// `pasted [WORDS]` runs what the last message has after those words, and
-    /// `quiet` checks that there was none, but about a wait.
+    /// `pasted [WORDS]` runs the command after WORDS in the last message. `quiet` checks that there
+    /// were only progress messages.
     private static let prelude = #"""
         pasted() {
             hint=$(tr -d '\r' <"$OWN/errors" | sed -n "s/.*${1:-for example: }//p" | tail -n 1)

@@ -3,17 +3,17 @@ import Model
 import TestSupport
 import Testing
 
-/// Random programs run in one folder locally, and in another by `--here --delete`.
+/// Runs random programs locally in one folder, and with `--here --delete` in another.
 ///
-/// After each run the folders are equal, or the client has named each path that differs.
+/// After each run the folders are equal, or the client has reported each path that differs.
 ///
-/// In a project they run from a subfolder, and the folders are always equal.
+/// In a project the programs run from a subfolder, and the folders are always equal.
 ///
-/// Nothing can tell that a task would have removed a file that it was not sent, so the programs clear an
-/// ignored folder only to fill it again.
+/// Removal of a file that was never uploaded cannot be detected, so the programs clear an ignored
+/// folder only to fill it again.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ResultPropertyTests {
-    /// The lowest three bits of a seed choose the options.
+    /// A random test case; the lowest three bits of its seed choose the options.
     private struct Story {
         let downloads: Bool
         let ignores: Bool
@@ -30,7 +30,7 @@ struct ResultPropertyTests {
                 + (isArray ? "--array 1-2 --chunk \(pick([1, 2]))" : "")
         }
 
-        /// Each member has names of its own, in folders that it shares with the other.
+        /// A random script; the two array members share folders, but use different file names.
         mutating func program() -> String {
             let members = (isArray ? [1, 2] : [1]).map { member in
                 "\(member)) " + (0..<8).map { _ in step(member) }.joined(separator: "; ") + ";;"
@@ -83,7 +83,7 @@ struct ResultPropertyTests {
         }
     }
 
-    @Test(.slow) func `in a project they end up equal, with what Git ignores too`() async throws {
+    @Test(.slow) func `in a project the folders match, ignored files included`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             for seed in 16..<32 as Range<UInt64> where Story(seed: seed).ignores {
                 let differenceCount = try await tell(seed, on: cluster, isProject: true)
@@ -92,7 +92,7 @@ struct ResultPropertyTests {
         }
     }
 
-    @Test func `a few of those stories hold, in a project and outside`() async throws {
+    @Test func `a few random programs match, in a project and outside`() async throws {
         let ignoring = try #require((16..<32).first { Story(seed: $0).ignores })
         try await TestCluster.run(of: 1) { cluster in
             for seed in 0..<2 as Range<UInt64> { _ = try await tell(seed, on: cluster) }
@@ -100,7 +100,7 @@ struct ResultPropertyTests {
         }
     }
 
-    /// Returns how many differences were named.
+    /// Runs one seed, and returns how many differences were reported.
     private func tell(_ seed: UInt64, on cluster: TestCluster, isProject: Bool = false) async throws
         -> Int
     {

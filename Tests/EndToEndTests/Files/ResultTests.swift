@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Results come home as if the program had run there, or the client says what differs.
+/// Results download as if the program had run locally, or the client reports what differs.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ResultTests {
-    /// `silent COMMAND…` wants exit code 0 and no message; `lines N` counts those of the last command.
+    /// `silent COMMAND…` expects exit code 0 and no message; `lines N` expects N lines on stderr.
     private static let helpers = #"""
         silent() { exits 0 "$@"; [ ! -s "$OWN/errors" ]; }
         lines() { [ "$(wc -l <"$OWN/errors")" = "$1" ]; }
@@ -34,7 +34,7 @@ struct ResultTests {
         }
     }
 
-    @Test func `an unchanged upload is no result`() async throws {
+    @Test func `an unchanged upload does not count as a result`() async throws {
         try await run([
             FileScenario(
                 "a second sweep has the new values, at home, in a copy and in a gather",
@@ -111,7 +111,7 @@ struct ResultTests {
         ])
     }
 
-    @Test func `deleted files are named, or go with --delete`() async throws {
+    @Test func `deleted files are reported, or removed with --delete`() async throws {
         try await run([
             FileScenario(
                 "they stay without the option",
@@ -213,7 +213,7 @@ struct ResultTests {
         ])
     }
 
-    @Test func `a journal goes with its database`() async throws {
+    @Test func `an SQLite journal stays with its database`() async throws {
         try await run([
             FileScenario(
                 "one that the task has deleted, or that was not sent, moves aside",
@@ -306,7 +306,7 @@ struct ResultTests {
         ])
     }
 
-    @Test func `the folder's own path leads to it, and files beside it are named`() async throws {
+    @Test func `the folder's absolute path works, and writes outside are reported`() async throws {
         try await run([
             FileScenario(
                 "its real path and $PWD",
@@ -398,7 +398,7 @@ struct ResultTests {
         ])
     }
 
-    @Test func `members have their own process IDs, and what a shell would show is said`()
+    @Test func `members have distinct process IDs, and errors a shell would show are reported`()
         async throws
     {
         try await run([

@@ -7,7 +7,7 @@ import NIOHTTP1
 import TestSupport
 
 extension TestNode {
-    /// The answer of `/metrics`, and its values by name and labels.
+    /// The text of `/metrics`, and its values by name and labels.
     nonisolated func metrics() async throws -> (text: String, samples: [String: Double]) {
         let url = URL(httpURLWithSocketPath: dataDirectory.path + "/api.sock", uri: "/metrics")
         var request = HTTPClientRequest(url: url?.absoluteString ?? "")

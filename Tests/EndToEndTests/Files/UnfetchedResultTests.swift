@@ -5,7 +5,7 @@ import Testing
 /// Results that nobody has fetched, with real daemons, disks and the real client.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct UnfetchedResultTests {
-    /// `detach NAME WORD…` runs a task to its end, and `fate TASK STATE` checks its results.
+    /// `detach NAME WORD…` runs a task to its end; `fate TASK STATE` checks its results' state.
     private static let helpers = #"""
         detach() { client run -d --name "$@"; client wait "$1" || true; }
         fate() { [ "$(client status "$1" -o json | jq -r .results.state)" = "$2" ]; }
@@ -17,7 +17,7 @@ struct UnfetchedResultTests {
         UserShell(folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
     }
 
-    @Test func `a result counts as fetched once all of it is at home`() async throws {
+    @Test func `a result counts as fetched once all of it is downloaded`() async throws {
         let api = LoopbackAddresses.draw(1)[0]
         try await TestCluster.run(
             of: 2, options: ["--allow-host-network"], ownOptions: [0: ["--api", api]]
@@ -73,7 +73,7 @@ struct UnfetchedResultTests {
         }
     }
 
-    @Test func `attached runs pass through a small disk, and only a full one costs a result`()
+    @Test func `attached runs work on a small disk, and only a full disk loses a result`()
         async throws
     {
         let mount = MountPoint()

@@ -6,13 +6,13 @@ struct UserShell: Sendable {
     let folder: URL
     /// The node that the client talks to.
     var node: TestNode
-    /// More variables for the scripts.
+    /// Extra environment variables for the scripts.
     var variables: [String: String] = [:]
 
-    /// The first command that fails ends a script.
+    /// Shell helpers; the first command that fails ends a script.
     ///
-    /// `exits CODE COMMAND…` checks an exit code and keeps standard error, which `said TEXT` searches.
-    /// `holds FILE TEXT` checks a file's content. `await COMMAND…` repeats a command until it succeeds.
+    /// `exits CODE COMMAND…` checks an exit code and keeps stderr, which `said TEXT` searches.
+    /// `holds FILE TEXT` checks a file. `await COMMAND…` retries a command until it succeeds.
     private static let prelude = #"""
         set -eu
         export LC_ALL=C XDG_CACHE_HOME="$OWN/cache" XDG_CONFIG_HOME="$OWN/config"
@@ -36,7 +36,7 @@ struct UserShell: Sendable {
         UserShell(folder: folder, node: node, variables: variables)
     }
 
-    /// Runs a script, and returns its output without the last line's end.
+    /// Runs a script, and returns its output without the final newline.
     ///
     /// - Throws: `NeverHappened` with the end of the script's trace, if it fails.
     @discardableResult

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Nodes of four cores whose programs run for as long as their commands say, and exit with 0 when asked to.
+/// Four-core nodes whose programs run as long as their commands say, and exit with 0 when stopped.
 final class BusyCluster {
     /// One attempt whose program was started.
     struct Run {
@@ -60,7 +60,7 @@ final class BusyCluster {
 
     // MARK: Events
 
-    /// Submits so many tasks at once, and returns the first.
+    /// Submits `count` tasks at once, and returns the first.
     @discardableResult
     func submit(_ count: UInt64 = 1, _ spec: (Int) -> TaskSpec) -> TaskID {
         let first = lastNumber + 1

@@ -22,7 +22,7 @@ extension FileCluster {
         return spec
     }
 
-    /// What the store was asked for about an attempt's checkpoints, since its daemon started.
+    /// The store's checkpoint requests for an attempt, since its daemon started.
     func checkpointRequests(of attempt: Attempt) -> [CheckpointRequest] {
         self[attempt.node].blobCommands.compactMap {
             if case .storeCheckpoint(attempt.id, let request) = $0 { request } else { nil }
@@ -80,13 +80,13 @@ extension FileCluster {
         return nil
     }
 
-    /// Where an attempt began, as a node shows it.
+    /// The checkpoint that an attempt started from, as a node shows it.
     func start(of attempt: Attempt, at node: Int? = nil) throws -> CheckpointStart {
         let attempts = try status(attempt.id.task, at: node ?? attempt.node).attempts
         return try #require(attempts.first { $0.token == attempt.id.token }?.start)
     }
 
-    /// A tree turns out to be damaged wherever it is.
+    /// Removes a tree from all nodes, as if every copy were found damaged.
     func destroy(_ tree: FileTree) {
         let holders = holders(of: tree)
         for index in holders { self[index].trees.remove(tree.digest) }

@@ -11,7 +11,7 @@ extension FileCluster {
         return spec
     }
 
-    /// Lets nothing reach or leave these nodes, and everything else pass.
+    /// Drops all packets to and from these nodes, and no others.
     func cut(_ nodes: Int...) {
         loses = { sender, receiver, _ in nodes.contains(sender) || nodes.contains(receiver) }
     }
@@ -33,7 +33,7 @@ extension FileCluster {
         starts.contains { $0.id.task == attempt.id.task && $0.id != attempt.id }
     }
 
-    /// Waits until a paused attempt runs again; whether it is still the task's only one.
+    /// Waits for a paused attempt to resume; returns whether it did, with no other attempt.
     func goesOn(_ attempt: Attempt) -> Bool {
         guard isFrozen(attempt) else { return false }
         pass(60) { !isFrozen(attempt) }

@@ -60,7 +60,7 @@ extension FileCluster {
         run(for: .milliseconds(50))
     }
 
-    /// Waits until a rank 0 that has exited asks for its outputs, and answers.
+    /// Waits until an exited rank 0 asks to store its outputs, and answers.
     func conclude(_ zero: Attempt) {
         pass(40) {
             self[zero.node].blobCommands.contains {

@@ -34,7 +34,7 @@ extension FileCluster {
         return reply(index, schedule: .add(spec, id: id, ack: .copies(3), zone: zone))
     }
 
-    /// Asks as the daemon does, which reads its clock after the request.
+    /// Sends a schedule request and then the wall time, in the same order as the daemon.
     func reply(_ index: Int, schedule request: ScheduleRequest) -> NodeReply? {
         let id = ask(index, .schedule(request))
         run(for: .milliseconds(1))
@@ -63,7 +63,7 @@ extension FileCluster {
         }.sorted()
     }
 
-    /// The skips that a node has records of, by their first minute.
+    /// The skipped runs that a node has records of, by their first minute.
     func skips(at index: Int = 0) throws -> [Int64: RunSkip] {
         try node(index) { $0.table.runs(of: FileCluster.schedule) }
             .reduce(into: [:]) { $0[$1.due?.minute.value ?? -1] = $1.skip }

@@ -71,12 +71,12 @@ extension FileCluster {
         store(outputs, of: id, on: node)
     }
 
-    /// Loses all messages of the task table to a node; `nil` ends that.
+    /// Drops all task table messages to a node; `nil` stops dropping.
     func withholdTable(from node: Int?) {
         loses = { _, receiver, packet in receiver == node && packet.hasPrefix("table") }
     }
 
-    /// A node hears which births another has collected, and nothing else.
+    /// Delivers only the set of collected tasks from `source` to node `index`.
     func tellCollected(of source: Int, to index: Int) throws {
         try tellCollected(node(source) { $0.table.collected }, from: source, to: index)
     }

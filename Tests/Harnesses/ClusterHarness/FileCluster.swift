@@ -13,35 +13,35 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Whole nodes on a network without delay, with blob stores in memory; programs exit when a test says so.
+/// Whole nodes on a zero-delay network, with in-memory blob stores; the test makes programs exit.
 final class FileCluster {
-    /// One node and its surroundings.
+    /// One node and its simulated environment.
     final class Machine {
         var core: RunningNode?
         var features: FeatureLevel
-        /// Changes when the disk is restored elsewhere.
+        /// The machine's ID, which changes when the disk is restored elsewhere.
         var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
         var trees: Set<BlobDigest> = []
-        /// Its empty disk and its budget; if set, the store reports every change of its usage.
+        /// The empty disk and the store's budget; if set, the store reports every change of usage.
         var space: (disk: DiskRoom, budgetBytes: UInt64)?
         var systemFiles: Set<String> = []
         /// Whether fetches are never answered.
         var stallsFetches = false
-        /// Why the store takes no fetched tree, if it does not.
+        /// The error with which the store rejects fetched trees, if any.
         var storeFailure: String?
         var commands: [(id: ContainerID, command: ContainerCommand)] = []
         var blobCommands: [BlobCommand] = []
         var warnings: [String] = []
-        /// Since when each container is frozen, and when the guard would freeze the others.
+        /// When each frozen container was frozen; `guardDeadline` applies to the others.
         var frozen: [ContainerID: Instant] = [:]
         var guardDeadline = Instant.zero
         /// Whether a `resume` is carried out and answered.
         var answersResumes = true
-        /// How far its wall clock is ahead of the time since 1970 that `now` stands for.
+        /// How far this machine's wall clock is ahead of `now`, taken as time since 1970.
         var clockLead = Duration.zero
         var zones = ["UTC": ZoneRules.utc]
-        /// How many messages about trees it has received and could not read.
+        /// How many messages about trees this node has received and could not decode.
         var blobMessageCount = 0
 
         init(features: FeatureLevel) {
@@ -54,9 +54,9 @@ final class FileCluster {
     private(set) var replies: [RequestID: NodeReply] = [:]
     /// Decides by its sender, receiver and description whether a packet is lost; needs `isReadable`.
     var loses: ((_ sender: Int, _ receiver: Int, _ packet: String) -> Bool)?
-    /// Whether all nodes with the same deadline act before any hears of the others.
+    /// Whether all nodes with the same deadline act before any receives the others' messages.
     var crossesMessages = false
-    /// The trees that take other than `treeBytes`.
+    /// The sizes of trees that differ from `treeBytes`.
     var sizes: [BlobDigest: UInt64] = [:]
     private let isReadable: Bool
     private let mutation: NodeMutation?
@@ -196,7 +196,7 @@ final class FileCluster {
         return id
     }
 
-    /// Asks, and lets time pass until there is an answer, for a minute at most.
+    /// Sends a request, and runs the cluster until the reply, for a minute at most.
     func reply(_ index: Int, _ request: NodeRequest) -> NodeReply? {
         let id = ask(index, request)
         run(for: .seconds(60)) { replies[id] != nil }
@@ -217,7 +217,6 @@ final class FileCluster {
         return try #require(starts.first { $0.id.task == task })
     }
 
-    /// The store answers `storeOutputs`.
     func store(_ outputs: AttemptOutputs, of id: ContainerID, on index: Int) {
         for tree in outputs.trees { put(tree, on: index) }
         tell(index, .blobs(.outputsStored(id, outputs)))
@@ -237,7 +236,7 @@ final class FileCluster {
         }
     }
 
-    // MARK: The surroundings
+    // MARK: The simulated environment
 
     private static func address(_ index: Int) -> PeerAddress {
         PeerAddress(ip: [127, 0, 0, UInt8(index + 1)], port: 7_946)
@@ -247,7 +246,7 @@ final class FileCluster {
         StoredTree(digest: tree, diskBytes: sizes[tree] ?? FileCluster.treeBytes, serial: 1)
     }
 
-    /// What a machine's store says of its usage.
+    /// The events with which a machine's store reports its usage.
     func usage(of machine: Machine) -> [NodeEvent] {
         guard let (empty, budget) = machine.space else { return [] }
         var disk = empty
@@ -337,7 +336,7 @@ final class FileCluster {
 }
 
 extension FileCluster.Machine {
-    /// Plays the guard that pauses.
+    /// Simulates the guard's handling of pause and resume commands.
     fileprivate func control(_ id: ContainerID, _ command: ContainerCommand, at now: Instant)
         -> PauseNews?
     {

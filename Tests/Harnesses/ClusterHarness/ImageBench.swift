@@ -9,18 +9,18 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// A few nodes' images with stores in memory, and a network that a test may cut.
+/// The image replicas of a few nodes, with in-memory stores and a network that a test may cut.
 final class ImageBench {
-    /// What one node's store holds of each part.
+    /// The image parts in one node's store.
     struct Store {
         var parts: [ImageDigest: [UInt8]] = [:]
         var partial: [ImageDigest: [UInt8]] = [:]
         var failure: String?
-        /// Sends other bytes than it should.
+        /// Whether the store serves corrupt bytes.
         var isDamaged = false
     }
 
-    /// A manifest that names other parts; every part's digest is drawn from its bytes.
+    /// A manifest and the parts that it names; each part's digest is computed from its bytes.
     struct Image {
         var digest: ImageDigest
         var parts: [[UInt8]]
@@ -28,7 +28,7 @@ final class ImageBench {
 
     private(set) var replicas: [ImageReplica] = []
     var stores: [Store] = []
-    /// What each image consists of: the manifest comes first.
+    /// The parts of each image, starting with its manifest.
     private var manifests: [ImageDigest: [ImageDigest]] = [:]
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var ready: [Int: [ImageDigest]] = [:]
@@ -39,7 +39,7 @@ final class ImageBench {
     private(set) var sentBytes = 0
     private(set) var asks: [Int] = []
     var cut: Set<Int> = []
-    /// Nodes that hear everything and say nothing.
+    /// Nodes that receive messages but send none.
     var mute: Set<Int> = []
     private var queue: [(from: Int, to: Int, bytes: [UInt8])] = []
     private var lastRequest: UInt64 = 0
@@ -57,7 +57,7 @@ final class ImageBench {
 
     static func id(_ index: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64(index) + 1)) }
 
-    /// Stands for SHA-256: what matters is that other bytes have another name.
+    /// A stand-in for SHA-256 that only has to give different bytes different digests.
     static func digest(_ bytes: [UInt8]) -> ImageDigest {
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
         for byte in bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
@@ -106,12 +106,12 @@ final class ImageBench {
         image.parts.allSatisfy { stores[index].parts[ImageBench.digest($0)] == $0 }
     }
 
-    /// Lets the driver read from these nodes; the others play an older version.
+    /// Enables blob fetches among these nodes; the others act as an older version.
     func upgrade(_ upgraded: [Int]) {
         for index in upgraded { replicas[index].blobPeers = upgraded.map(ImageBench.id) }
     }
 
-    /// Tells everybody who is in reach.
+    /// Gives each replica the list of its reachable peers.
     func share() {
         for index in replicas.indices {
             let isCut = cut.contains(index)
@@ -179,7 +179,7 @@ final class ImageBench {
         }
     }
 
-    /// What the driver does with `BlobCommand.fetch`.
+    /// Simulates the driver's handling of `BlobCommand.fetch`.
     private func fetch(_ digest: ImageDigest, from peer: NodeID, to index: Int) -> FetchResult {
         guard let source = replicas.firstIndex(where: { $0.node == peer }), !mute.contains(source)
         else { return .peerFailed("it did not answer") }

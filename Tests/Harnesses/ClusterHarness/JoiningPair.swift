@@ -10,33 +10,28 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// A founder, and a node that has joined it without a vote; the second one's disk answers when the test says so.
+/// A bootstrap node and a non-voting joiner, whose disk writes the test completes.
 struct JoiningPair {
     private(set) var nodes: [Node] = []
     private(set) var answer: NodeReply?
     private(set) var stopReason: String?
-    /// What people were warned of, by node.
     private(set) var warnings: [Int: [String]] = [:]
-    /// How many tasks each has asked the lock for.
     private(set) var claimCounts: [Int: Int] = [:]
-    /// What the second one's disk was asked to write, and has not answered.
+    /// The joiner's pending disk writes.
     private(set) var unwritten: [PersistTicket] = []
-    /// What the second one's disk holds once it has taken in the write that made its node a member.
+    /// The joiner's disk after the write that made it a member.
     private(set) var birthImage = DurableImage()
-    /// The logs that the founder wanted to read.
     private(set) var logsRead: [ContainerID] = []
-    /// The signals that containers of the founder were sent.
     private(set) var signals: [Int32] = []
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
-    /// Whether the second one's disk takes in at once what it is asked for.
+    /// Whether the joiner's disk completes writes at once.
     private var isDiskPrompt = false
-    /// Whether nothing gets from one to the other.
     var isCut = false
-    /// Nodes without a runtime: they make no container.
+    /// Nodes without a runtime, which fail to create containers.
     var unableToMake: Set<Int> = []
     /// Nodes that are gone: nothing reaches them, and they do nothing.
     private var lost: Set<Int> = []
-    /// Whether the second one's disk was found damaged: it has no vote.
+    /// Whether the joiner's disk was found damaged, so that it can never vote.
     private let isSecondPermanentNonVoter: Bool
     private let settings: (Int, inout NodeConfiguration) -> Void
     private var events: [(node: Int, event: NodeEvent)] = []
@@ -44,11 +39,11 @@ struct JoiningPair {
 
     private static let asked = RequestID(2)
 
-    /// How long the founder runs a task before it is joined: copies of its log are given up by then.
+    /// How long the bootstrap node runs a task before the join: enough to give up copying its log.
     private static let loneTime = LogCopier.answerTime * (2 * LogCopier.failuresMax)
 
-    /// The founder runs this task, if any, and has been alone with it for a while; and for another while
-    /// since it ended, if it has.
+    /// Before the join, the bootstrap node runs `task`, if any, for `loneTime`; with `hasEnded`,
+    /// the task then exits, and another `loneTime` passes.
     init(
         task: TaskID? = nil, hasEnded: Bool = false, isSecondPermanentNonVoter: Bool = false,
         with settings: @escaping (Int, inout NodeConfiguration) -> Void = { _, _ in }
@@ -73,7 +68,7 @@ struct JoiningPair {
         ask(.join(seeds: [JoiningPair.address(0)], token: token))
     }
 
-    /// Both are members and work, and the second one's disk no longer waits for the test.
+    /// A pair of working members, in which the joiner's disk completes writes at once.
     static func working(
         isSecondPermanentNonVoter: Bool = false,
         with settings: @escaping (Int, inout NodeConfiguration) -> Void = { _, _ in }
@@ -86,26 +81,23 @@ struct JoiningPair {
         return pair
     }
 
-    /// Something happens to one of the nodes.
     mutating func tell(_ index: Int, _ event: NodeEvent) {
         events.append((index, event))
         settle()
     }
 
-    /// A node is gone, and says nothing of it.
+    /// Makes a node vanish without notice.
     mutating func lose(_ index: Int) { lost.insert(index) }
 
-    /// It is back, and has heard nothing meanwhile.
+    /// Brings a lost node back; it has received nothing meanwhile.
     mutating func find(_ index: Int) { lost.remove(index) }
 
-    /// Asks the second node for something.
     mutating func ask(_ request: NodeRequest) {
         answer = nil
         events.append((1, .request(JoiningPair.asked, request)))
         settle()
     }
 
-    /// Asks the founder for something.
     mutating func askBootstrapNode(_ request: NodeRequest) {
         answer = nil
         tell(0, .request(JoiningPair.asked, request))
@@ -148,10 +140,10 @@ struct JoiningPair {
         return try Node(boot: boot, configuration: configuration, origin: origin, at: now)
     }
 
-    /// More events than two nodes have for each other at a time.
+    /// An upper bound on the events that one `settle` handles.
     private static let eventsMax = 10_000
 
-    /// Hands over what is under way, and what follows from it.
+    /// Delivers all pending events, and those that follow.
     private mutating func settle() {
         for _ in 0..<JoiningPair.eventsMax where !events.isEmpty {
             let (index, event) = events.removeFirst()
@@ -197,7 +189,7 @@ struct JoiningPair {
         }
     }
 
-    /// The second one's disk has taken in what it was asked for, or refuses all of it.
+    /// Completes the joiner's pending disk writes, or fails all of them.
     mutating func answerDisk(failure: String?) {
         let tickets = unwritten
         unwritten = []

@@ -11,32 +11,31 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// One node that has founded a cluster, on a disk that takes everything in at once, or nothing;
-/// containers do what the test says.
+/// A single bootstrapped node whose disk completes or fails writes at once; the test supplies
+/// container events.
 struct NodeRig {
     private(set) var node: Node
     private static let begin = Instant(nanoseconds: 1_000_000_000)
     private(set) var now = NodeRig.begin
     private(set) var commands: [(id: ContainerID, command: ContainerCommand)] = []
     private(set) var replies: [RequestID: NodeReply] = [:]
-    /// What people were warned of.
     private(set) var warnings: [String] = []
     /// What the disk holds: the value of each key.
     private(set) var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
     /// Whether the disk is full.
     var refusesWrites = false
-    /// Whether the store answers `storeOutputs`, at once and with nothing.
+    /// Whether the store answers `storeOutputs` at once, with empty outputs.
     var storesOutputs = true
     /// Whether the image store answers that it has no image; otherwise it does not answer.
     var lacksImages = false
-    /// How many writes the disk takes in yet: then the power fails, and nothing answers.
+    /// How many more writes succeed; then the power fails, and none is answered.
     private var writesLeft: Int
-    /// Writes to this space are refused, and all that are asked for before the node is told.
+    /// Writes to this space fail, as do later writes until the node gets the error.
     var spaceRefused: DurableSpace?
-    /// Writes to this space are neither taken in nor refused yet.
+    /// Writes to this space stay pending until `finishWrites`.
     var spaceAwaited: DurableSpace?
     private var unwritten: [(writes: [DurableWrite], ticket: PersistTicket)] = []
-    /// The keys that the surroundings were to keep.
+    /// The node keys that the driver was asked to store.
     private(set) var keysKept: [PublicKey] = []
     private var lastRequest: UInt64 = 0
     private var lastBoot: UInt64 = 5
@@ -44,7 +43,7 @@ struct NodeRig {
     private let mutation: NodeMutation?
     private let settings: (inout NodeConfiguration) -> Void
     private(set) var measured: [MeasureID] = []
-    /// When the guard is to end what hangs on the lease, as it was last told in this life.
+    /// The guard's deadline, as last set by this process instance.
     private(set) var guardDeadline: Instant?
     private(set) var execAnswered:
         [(
@@ -68,8 +67,7 @@ struct NodeRig {
         step(.wallClock(WallTime(milliseconds: 1_000_000)))
     }
 
-    /// The daemon starts again, on the same machine if nothing else is said, and finds these
-    /// containers.
+    /// Restarts the daemon, by default on the same machine, and lets it find these containers.
     mutating func restart(
         finding containers: [AdoptedContainer], on machine: UInt64 = 1,
         under key: NodeKey = NodeRig.key, beginningAfter delay: Duration = .zero
@@ -86,7 +84,6 @@ struct NodeRig {
         step(.wallClock(WallTime(milliseconds: 2_000_000)))
     }
 
-    /// All that is on the disk.
     var image: DurableImage {
         var image = DurableImage()
         for (space, rows) in disk {
@@ -96,12 +93,12 @@ struct NodeRig {
         return image
     }
 
-    /// The disk has what another one holds in one of its spaces.
+    /// Replaces one space of the disk with the same space of another rig.
     mutating func copy(_ space: DurableSpace, from other: NodeRig) {
         disk[space] = other.disk[space]
     }
 
-    /// The disk forgets what came after `earlier` in one of its spaces.
+    /// Rolls one space of the disk back to its state in `earlier`.
     mutating func forget(_ space: DurableSpace, since earlier: NodeRig) {
         disk[space] = earlier.disk[space]
     }
@@ -133,7 +130,6 @@ struct NodeRig {
         for write in writes { write.apply(to: &disk) }
     }
 
-    /// The disk takes in what it was awaited for.
     mutating func finishWrites() {
         spaceAwaited = nil
         for (writes, ticket) in unwritten {
@@ -143,7 +139,7 @@ struct NodeRig {
         unwritten = []
     }
 
-    /// Hands an event to the node, and writes what it wants written.
+    /// Delivers an event to the node, and performs its disk writes.
     mutating func step(_ event: NodeEvent) {
         var events = [event]
         while !events.isEmpty {
@@ -153,31 +149,31 @@ struct NodeRig {
         }
     }
 
-    /// The lock's part of the node tells the rest something.
+    /// Injects an effect of the node's lock component.
     mutating func lockSays(_ effect: LockEffect) {
         var heard: [NodeEffect] = []
         node.act(at: now, emit: { heard.append($0) }, { $0.apply(effect) })
         for event in perform(heard) { step(event) }
     }
 
-    /// The node's part in gossip tells the rest something.
+    /// Injects an effect of the node's gossip component.
     mutating func gossipSays(_ effect: GossipEffect) {
         var heard: [NodeEffect] = []
         node.act(at: now, emit: { heard.append($0) }, { $0.apply(effect) })
         for event in perform(heard) { step(event) }
     }
 
-    /// Another node has written this row of a task.
+    /// Delivers an attempt's row, as if another node had written it.
     mutating func hear(_ row: AttemptRow, of task: TaskID) { hear(.writeAttempt(task, row)) }
 
-    /// Another node has made this change to the table.
+    /// Delivers a table change, as if another node had made it.
     mutating func hear(_ change: TableEvent) {
         var heard: [NodeEffect] = []
         node.act(at: now, emit: { heard.append($0) }, { $0.table(change) })
         for event in perform(heard) { step(event) }
     }
 
-    /// Does what the node wants done; returns what it is to hear of that.
+    /// Performs the node's effects, and returns the resulting events.
     private mutating func perform(_ effects: [NodeEffect]) -> [NodeEvent] {
         var events: [NodeEvent] = []
         var isFull = refusesWrites
@@ -216,7 +212,7 @@ struct NodeRig {
         return events
     }
 
-    /// Lets time pass, and the node do what is due.
+    /// Advances time, and fires the node's deadlines.
     mutating func run(for span: Duration) {
         let end = now + span
         while let due = node.nextDeadline, due <= end {
@@ -226,7 +222,7 @@ struct NodeRig {
         now = end
     }
 
-    /// Time passes, and the node is not told.
+    /// Advances time without running the node, as in a suspend.
     mutating func sleep(for span: Duration) { now = now + span }
 
     mutating func ask(_ request: NodeRequest) -> RequestID {
@@ -235,14 +231,13 @@ struct NodeRig {
         return RequestID(lastRequest)
     }
 
-    /// Submits a task, and waits until its container is asked for.
+    /// Submits a task, and waits until the node asks to create its container.
     mutating func submit(_ spec: TaskSpec, id: TaskID) -> ContainerID? {
         _ = ask(.submit(spec, id: id, ack: .copies(1)))
         for _ in 0..<100 where creates(of: id).isEmpty { run(for: .milliseconds(50)) }
         return creates(of: id).first
     }
 
-    /// The containers that were asked for.
     func creates(of task: TaskID) -> [ContainerID] {
         commands.compactMap { entry in
             guard entry.id.task == task, case .create = entry.command else { return nil }
@@ -250,7 +245,7 @@ struct NodeRig {
         }
     }
 
-    /// A container as the next daemon finds it, with what this one has noted.
+    /// A container as a restarted daemon finds it, with the end cause that was noted.
     func found(_ id: ContainerID, _ state: ContainerEvent) -> AdoptedContainer {
         var found = AdoptedContainer(id: id, state: state)
         for entry in commands where entry.id == id {
@@ -278,7 +273,6 @@ extension DurableWrite {
         }
     }
 
-    /// Where it writes.
     fileprivate var space: DurableSpace {
         switch self {
         case .put(let space, _, _), .delete(let space, _), .deleteRange(let space, _, _): space

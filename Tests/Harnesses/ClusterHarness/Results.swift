@@ -6,7 +6,7 @@ import Testing
 @testable import Table
 
 extension FileCluster {
-    /// Gives a node a disk whose floor is 100 bytes; without a budget, it has the default one.
+    /// Gives a node a disk with a free-space floor of 100 bytes, and the given or default budget.
     func giveDisk(_ totalBytes: UInt64, free: UInt64? = nil, budget: UInt64? = nil, to index: Int) {
         let disk = DiskRoom(
             freeBytes: free ?? totalBytes, totalBytes: totalBytes, floorBytes: 100, leastBytes: 50,
@@ -31,13 +31,12 @@ extension FileCluster {
         return tree
     }
 
-    /// The owner has downloaded some trees of a task.
+    /// Records that the owner has downloaded some trees of a task.
     func fetch(_ trees: FileTree..., of task: TaskID) {
         _ = reply(
             0, .markResults(ResultMarking(.fetched, of: task, trees: Set(trees.map(\.digest)))))
     }
 
-    /// The owner gives up the results of some tasks.
     func discard(_ tasks: TaskID...) {
         for task in tasks { _ = reply(0, .markResults(ResultMarking(.discarded, of: task))) }
     }
@@ -48,7 +47,7 @@ extension FileCluster {
 }
 
 extension TableBench {
-    /// Submits and closes a task at replica 0, at the time of its number.
+    /// Submits and closes a task at replica 0, using `number` as the time too.
     mutating func end(_ number: UInt64, leaving tree: FileTree?, retention: Duration? = nil) {
         var spec = FileCluster.spec()
         spec.retention = retention

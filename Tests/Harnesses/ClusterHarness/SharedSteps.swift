@@ -12,9 +12,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Steps and questions that the tests of several targets share.
 extension TaskSpec {
-    /// An array with the indices from 1.
+    /// An array with indices from 1 to `count`.
     static func array(of count: UInt32, chunk: Int = 1, parallel: Int = 4_096) -> TaskSpec {
         var spec = TaskSpec(command: ["work"])
         spec.array = ArraySpec(indices: MemberIndices(1...count))
@@ -25,7 +24,7 @@ extension TaskSpec {
 }
 
 extension FileCluster {
-    /// Sends a command about one node through another.
+    /// Sends a drain command for node `target` through node `index`.
     @discardableResult
     func drain(_ target: Int, _ command: DrainCommand = .start(), via index: Int = 0)
         -> DrainReport?
@@ -55,7 +54,7 @@ extension FileCluster {
         reply(index, .changeLimits(LimitChange(submitter: submitter, settings)))
     }
 
-    /// Lets time pass, with a report of each machine every two seconds.
+    /// Lets time pass, with a pressure report from each machine every two seconds.
     func report(for seconds: Int, full: Set<Int> = [], withoutMemory: Set<Int> = []) {
         for _ in 0..<seconds / 2 {
             for index in machines.indices {

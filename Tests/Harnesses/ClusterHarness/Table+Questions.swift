@@ -10,7 +10,6 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// What only tests ask.
 extension TaskTable {
     /// Whether this node has the outputs of every chunk that the summary calls complete, failed or lost.
     ///
@@ -42,14 +41,14 @@ extension TaskTable {
 }
 
 extension ArraySummary {
-    /// The chunks that ended in one way, in rising order.
+    /// The ranges of chunks that ended as `end`, in rising order.
     func chunks(_ end: ChunkEnd) -> [ClosedRange<Int>] {
         runs.filter { $0.end == end }.map(\.chunks)
     }
 }
 
 extension ArraySummary {
-    /// Makes the summary of some ends, in any order.
+    /// Creates a summary from chunks' ends, given in any order.
     init(_ ends: [(number: Int, end: ChunkEnd)]) {
         self.init()
         for (number, end) in ends.sorted(by: { $0.number < $1.number }) { insert(number, end) }

@@ -15,7 +15,7 @@ extension TableBench {
         ChunkID(array: task(array), number: number)
     }
 
-    /// An outcome whose log tells the chunk.
+    /// An outcome whose log digest identifies the chunk.
     static func outcome(_ kind: TaskOutcome.Kind, of number: Int) -> TaskOutcome {
         let bytes = (0..<32).map { UInt8(truncatingIfNeeded: number >> ($0 % 4 * 8)) }
         let log = BlobDigest(bytes).map { FileTree(digest: $0, sizeBytes: 90, entryCount: 1) }
@@ -54,7 +54,7 @@ extension TableBench {
         step(index, .fold(TableBench.task(array)))
     }
 
-    /// Whether a replica knows that a chunk of array 1 is complete, and its log, without its row.
+    /// Whether a replica has collected a chunk's row in array 1, but keeps its result and log.
     func keepsResult(of number: Int, at index: Int) -> Bool {
         let (table, id) = (replicas[index].table, TableBench.chunk(number))
         return table.chunkRow(id) == nil && table.record(id.array)?.summary[number] == .complete

@@ -27,10 +27,10 @@ struct TableBench {
     var copies: [TaskID: Int] = [:]
     /// Replicas that are gone for good.
     var lost: Set<Int> = []
-    /// How often a replica has drawn a new origin.
+    /// How often a replica suspected a duplicate of itself, and drew a new origin.
     var duplicateSuspicions = 0
     var submitFailures: [TaskID] = []
-    /// Who was said to take nothing in any more, by whom.
+    /// The peers that each replica reported as stalled.
     var stalls: [Int: [NodeID]] = [:]
     var now = Instant(nanoseconds: 1)
     var random: SeededGenerator
@@ -74,7 +74,6 @@ struct TableBench {
         step(index, .peers(peers(of: index)))
     }
 
-    /// The machine and its disk are gone for good.
     mutating func lose(_ index: Int) {
         lost.insert(index)
         pending[index] = []
@@ -83,7 +82,7 @@ struct TableBench {
         }
     }
 
-    /// Whether all replicas that are left know the same.
+    /// Whether all remaining replicas have the same state.
     var isConverged: Bool {
         Set(
             replicas.indices.filter { !lost.contains($0) }.map {
@@ -131,7 +130,7 @@ struct TableBench {
         return true
     }
 
-    /// The disk refuses the oldest write.
+    /// Fails a replica's oldest pending write.
     mutating func refuseOne(_ index: Int) {
         guard let first = pending[index].first else { return }
         pending[index].removeFirst()
@@ -143,7 +142,7 @@ struct TableBench {
         step(packet.to, .received(packet.bytes, from: packet.from))
     }
 
-    /// Takes the packets under way that say something of this kind, to deliver or to lose them.
+    /// Removes and returns the matching packets in flight, for the test to deliver or drop.
     mutating func takePackets(where isTaken: (TableMessage) -> Bool) -> [Packet] {
         let taken = packets.filter { packet in
             (try? TableMessage(decoding: packet.bytes)).map(isTaken) ?? false
@@ -168,7 +167,7 @@ struct TableBench {
                 wall: WallTime(milliseconds: Int64(number)), wantedCopies: copies))
     }
 
-    /// One more attempt at a task, at an own token.
+    /// Writes a running attempt of a task, with the given token.
     mutating func attempt(_ number: UInt64, token: UInt64, at index: Int, reason: String = "") {
         var row = AttemptRow(
             token: FencingToken(generation: 1, index: token), session: SessionID(UInt64(index)),

@@ -1,27 +1,27 @@
 package import Model
 
-/// One way in which bytes of somebody else's become a value, as those see it who try it out.
+/// A decoder of untrusted bytes, wrapped for fuzzing.
 ///
 /// `Decoders/` has a list for each target; fuzzing and its tests go through all of them.
 package struct ByteDecoder: Sendable {
-    /// What comes back when a value that was read is written again.
+    /// What a decoder guarantees about re-encoding a decoded value.
     package enum Form: Sendable {
-        /// The bytes themselves: one value has one encoding.
+        /// Re-encoding gives the input bytes: each value has one encoding.
         case canonical
-        /// The bytes of a value that is read and written alike from then on.
+        /// Re-encoding may change the bytes, but further round trips do not.
         case settled
-        /// Nothing: it is never written, or by others.
+        /// No guarantee: the value is never encoded, or only by other programs.
         case unwritten
     }
 
-    /// The target, and the type or the function; no two are alike.
+    /// The unique name, made of the target and the type or function.
     package let name: String
-    /// What is promised of values that are written again.
+    /// The guarantee about re-encoded values.
     package let form: Form
-    /// Reads bytes and writes the value again; throws when they are refused, and never traps.
+    /// Decodes bytes and re-encodes the value; throws if they are refused, and never traps.
     package let rewrite: @Sendable ([UInt8]) throws -> [UInt8]
 
-    /// Describes a reader of any kind.
+    /// Wraps an arbitrary decoding closure.
     package init(
         _ name: String, _ form: Form, _ rewrite: @escaping @Sendable ([UInt8]) throws -> [UInt8]
     ) {
@@ -30,14 +30,14 @@ package struct ByteDecoder: Sendable {
         self.rewrite = rewrite
     }
 
-    /// Describes a type that reads and writes itself.
+    /// Wraps a `WireCodable` type.
     package init<Value: WireCodable & SendableMetatype>(
         _ type: Value.Type, _ form: Form = .canonical
     ) {
         self.init(String(reflecting: type), form) { try Value(decoding: $0).encoded }
     }
 
-    /// Describes what reads text; bytes that are no UTF-8 are refused before.
+    /// Wraps a text parser; invalid UTF-8 is refused before it runs.
     package init(
         text name: String, _ form: Form = .settled,
         _ rewrite: @escaping @Sendable (String) throws -> String?

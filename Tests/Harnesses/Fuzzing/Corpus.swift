@@ -1,32 +1,32 @@
 package import Foundation
 import Model
 
-/// Encodings that are kept in the repository: one file for each decoder, one line for each encoding.
+/// The encodings stored in the repository: one file per decoder, one line per encoding.
 ///
-/// `Scripts/fuzz --corpus` writes them anew from real encodings; lines below "found" are findings
-/// that stay.
+/// `Scripts/fuzz --corpus` regenerates them from real encodings, and keeps the fuzzer's findings
+/// below the "found" line.
 package struct Corpus: Sendable {
-    /// The folder.
+    /// The folder of the corpus files.
     package var folder: URL
 
-    /// The largest encoding that is kept, in bytes, and how many of one decoder.
+    /// The size of the largest encoding that is kept, in bytes.
     package static let sizeBytesMax = 3_072
     /// How many encodings of one decoder are kept, findings not counted.
     package static let countMax = 24
     private static let foundLine = "# found"
 
-    /// The corpus that is in the repository; `Fuzzing/` reaches this file by a link.
+    /// The repository's corpus; `Fuzzing/` reaches this source file through a symlink.
     package static let kept = Corpus(
         folder: URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
             .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
             .appendingPathComponent("FuzzTests/Corpus"))
 
-    /// A corpus elsewhere.
+    /// Opens the corpus in `folder`.
     package init(folder: URL) {
         self.folder = folder
     }
 
-    /// Everything that is kept for a decoder; lines that are no encodings are an error.
+    /// All stored encodings for a decoder; throws if a line is not valid hex.
     package func encodings(for decoder: ByteDecoder) throws -> [[UInt8]] {
         try lines(of: decoder).filter { !$0.hasPrefix("#") }.map { line in
             guard let bytes = Hex.bytes(line) else {
@@ -36,7 +36,7 @@ package struct Corpus: Sendable {
         }
     }
 
-    /// Writes the encodings of a decoder anew, smallest first; findings stay.
+    /// Replaces a decoder's encodings, smallest first, and keeps its findings.
     package func write(_ encodings: [[UInt8]], for decoder: ByteDecoder) throws {
         let known = (try? lines(of: decoder)) ?? []
         let found = known.firstIndex(of: Corpus.foundLine).map { known[$0...] } ?? []
@@ -50,8 +50,8 @@ package struct Corpus: Sendable {
         try Data(text.utf8).write(to: file(of: decoder))
     }
 
-    /// So many of a list, evenly from its beginning to its end: the smallest alone would hold next to
-    /// nothing.
+    /// Picks up to `countMax` items evenly across the list, since the smallest encodings are nearly
+    /// empty.
     private static func spread(_ list: [[UInt8]], _ countMax: Int) -> [[UInt8]] {
         let count = min(list.count, countMax)
         return (0..<count).map { list[$0 * list.count / count] }

@@ -1,9 +1,9 @@
 import Model
 
 extension ByteDecoder {
-    /// Lets the decoder read bytes, and looks at what it makes of them.
+    /// Decodes and re-encodes bytes, and checks the decoder's guarantee.
     ///
-    /// - Returns: What is wrong with it; `nil` when it keeps its promises. A trap is not caught.
+    /// - Returns: The violation; `nil` if there is none. A trap is not caught.
     package func violation(for bytes: [UInt8]) -> String? {
         guard let written = try? rewrite(bytes) else { return nil }
         switch form {
@@ -20,7 +20,7 @@ extension ByteDecoder {
         }
     }
 
-    /// Whether the decoder takes these bytes.
+    /// Whether the decoder accepts these bytes.
     package func accepts(_ bytes: [UInt8]) -> Bool { (try? rewrite(bytes)) != nil }
 }
 
@@ -38,7 +38,7 @@ package enum Hex {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Reads what `text` gave; `nil` for anything else.
+    /// Parses the output of `text`; `nil` for anything else.
     package static func bytes(_ text: some StringProtocol) -> [UInt8]? {
         let digits = Array(text.utf8)
         guard digits.count % 2 == 0 else { return nil }

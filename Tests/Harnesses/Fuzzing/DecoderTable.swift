@@ -8,9 +8,9 @@ import Model
 import Raft
 import Runner
 
-/// All decoders there are: each target lists its own.
+/// All decoders; each target lists its own.
 package enum DecoderTable {
-    /// In the order of the targets, and there of their names.
+    /// All decoders, ordered by target and then by name.
     package static let all: [ByteDecoder] =
         ModelDecoders.all + GossipDecoders.all + RaftDecoders.all + LockDecoders.all
         + CronDecoders.all
@@ -21,6 +21,6 @@ package enum DecoderTable {
 }
 
 extension ByteDecoder {
-    /// The name as that of a file.
+    /// The decoder's name in a form suitable for a file name.
     package var fileName: String { name.split(separator: ", ").joined(separator: "-") }
 }

@@ -1,16 +1,16 @@
 package import Foundation
 import Model
 
-/// Encodings as libFuzzer wants them: one folder for each decoder, one file for each encoding.
+/// Encodings in libFuzzer's layout: one folder per decoder, one file per encoding.
 package struct EncodingFolder {
     private let folder: URL
 
-    /// A folder, which need not be there yet.
+    /// Uses `folder`, which need not exist yet.
     package init(_ folder: URL) {
         self.folder = folder
     }
 
-    /// Adds files to a decoder's folder, called by what they hold.
+    /// Adds files to a decoder's folder, named by a hash of their content.
     package func add(_ encodings: some Sequence<[UInt8]>, for decoder: ByteDecoder) throws {
         let own = folder.appendingPathComponent(decoder.fileName)
         try FileManager.default.createDirectory(at: own, withIntermediateDirectories: true)
@@ -20,14 +20,14 @@ package struct EncodingFolder {
         }
     }
 
-    /// Everything in a decoder's folder.
+    /// All encodings in a decoder's folder.
     package func encodings(for decoder: ByteDecoder) throws -> [[UInt8]] {
         try FileManager.default.contentsOfDirectory(
             at: folder.appendingPathComponent(decoder.fileName), includingPropertiesForKeys: nil
         ).map { Array(try Data(contentsOf: $0)) }
     }
 
-    /// A name for bytes.
+    /// A hash of the bytes, for file names.
     ///
     /// Source: FNV-1a, RFC 9923.
     private static func fingerprint(of bytes: [UInt8]) -> UInt64 {

@@ -1,13 +1,13 @@
 import Model
 
-/// Damages encodings, as reproducibly as its seed.
+/// Mutates encodings, reproducibly for a given seed.
 ///
-/// The kinds of damage are libFuzzer's usual ones, and counts that no message has.
+/// It uses libFuzzer's usual mutations, and also inserts impossibly large counts.
 package struct Mutator {
     private var random: SeededGenerator
     private let corpus: [[UInt8]]
 
-    /// The largest input that is made, in bytes.
+    /// The size of the largest generated input, in bytes.
     package static let sizeBytesMax = 4_096
     private static let edges: [UInt8] = [0, 1, 2, 0x7E, 0x7F, 0x80, 0x81, 0xFE, 0xFF]
     /// LEB128 of 2^32 − 1, of 2^63 − 1, of 2^64 − 1, and of a number that is larger than that.
@@ -18,7 +18,7 @@ package struct Mutator {
         [UInt8](repeating: 0xFF, count: 10) + [0x01],
     ]
 
-    /// Begins with encodings to be damaged; with none, with nothing.
+    /// Starts from the encodings in `corpus`, or from an empty input if there are none.
     package init(seed: UInt64, corpus: [[UInt8]]) {
         random = SeededGenerator(seed: seed)
         self.corpus = corpus.isEmpty ? [[]] : corpus

@@ -2,9 +2,9 @@ package import Model
 
 @testable package import Gossip
 
-/// A node that has joined and left, without the time that this takes.
+/// Fakes the stored rows of a node that has joined and left, without running it.
 package enum PastVisitor {
-    /// What the visitor of this number leaves on each member's disk; `sponsor` has made the token.
+    /// The rows that visitor `number` leaves on each member's disk; `sponsor` issued the token.
     package static func rows(
         _ number: Int, by token: JoinToken, sponsor: NodeKey, scheme: any SignatureScheme
     ) -> [DurableWrite] {

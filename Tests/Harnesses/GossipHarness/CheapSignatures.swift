@@ -49,7 +49,7 @@ final class CheapSignatures: SignatureScheme {
     }
 }
 
-/// The same, and counts what is verified.
+/// Cheap signatures that also count verifications.
 final class CountingSignatures: SignatureScheme {
     private let scheme = CheapSignatures()
     private let count = Mutex(0)

@@ -22,9 +22,9 @@ final class GossipBench {
     var joined: Set<PeerAddress> = []
     var refusals: [PeerAddress: JoinRefusal] = [:]
     var unreachable: Set<PeerAddress> = []
-    /// Who has met a younger life of its key.
+    /// The nodes that have refused a duplicate of themselves.
     var originals: Set<PeerAddress> = []
-    /// Who has stopped for an elder life of its key.
+    /// The nodes that stopped because they are duplicates.
     var stopped: Set<PeerAddress> = []
     /// Every state that a node has seen a member in.
     var seen: [PeerAddress: [NodeID: Set<MembershipState>]] = [:]
@@ -54,7 +54,7 @@ final class GossipBench {
 
     var wallTime: WallTime { WallTime(milliseconds: now.nanoseconds / 1_000_000) }
 
-    /// Starts a node from its rows; with a genesis it founds.
+    /// Starts a node from its stored rows; with `genesis` it bootstraps.
     func start(_ number: Int, genesis: Genesis? = nil) throws {
         let address = GossipBench.address(number)
         var image = DurableImage()
@@ -73,7 +73,7 @@ final class GossipBench {
         membership.handle(.wallClock(wallTime), at: now) { _ in }
     }
 
-    /// Founds with node 1, and lets the others join by its token.
+    /// Bootstraps node 1, and joins the others with its token.
     func form(_ count: Int) throws {
         try start(1, genesis: Genesis(bootstrapNode: GossipBench.key(1).publicKey, nonce: 9))
         for number in 2...max(count, 2) where number <= count {
@@ -166,7 +166,7 @@ final class GossipBench {
         }
     }
 
-    /// Whether every node sees exactly these alive.
+    /// Whether each of these nodes sees exactly these nodes alive.
     func allSee(_ numbers: [Int]) -> Bool {
         let wanted = Set(numbers.map { GossipBench.key($0).id })
         return numbers.allSatisfy { number in

@@ -5,15 +5,14 @@ import Model
 /// A machine handles one event at a time, and a due timer before the next packet, as an event loop does.
 /// Machines that share cores take turns.
 struct Processors {
-    /// What handling an event costs.
     struct Costs {
         var datagram: Duration
         var frame: Duration
-        /// Added to a frame for each 1,000 bytes.
+        /// The extra cost of a frame for each 1,000 bytes.
         var kilobyte = Duration.zero
-        /// Added at both ends for the first frame between two machines.
+        /// The extra cost, at both ends, of the first frame between two machines.
         var handshake = Duration.zero
-        /// Added for each change of a member: the daemon logs it, stores it and tells its other parts.
+        /// The extra cost of a member's change, which the daemon logs, stores and passes on.
         var memberChange = Duration.zero
     }
 
@@ -23,7 +22,7 @@ struct Processors {
         var isTimerDue = false
         /// Whether the machine has a core, or waits for one.
         var isActive = false
-        /// Work that is charged with the next event.
+        /// CPU time that is charged with the next event.
         var debt = Duration.zero
     }
 
@@ -71,7 +70,7 @@ struct Processors {
 
     mutating func charge(_ cost: Duration, to machine: Int) { queues[machine].debt += cost }
 
-    /// Gives an idle core to the machine that has waited longest; returns its event and how long that takes.
+    /// Gives an idle core to the longest-waiting machine; returns it with its event and the cost.
     mutating func begin() -> (machine: Int, event: VirtualNetwork.Event, cost: Duration)? {
         guard idleCores > 0, !runnable.isEmpty else { return nil }
         idleCores -= 1

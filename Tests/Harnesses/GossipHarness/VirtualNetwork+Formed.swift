@@ -4,8 +4,8 @@ import Model
 @testable import Gossip
 
 extension VirtualNetwork {
-    /// Starts all machines as members that know each other and have never spoken; joining takes too long
-    /// for hundreds.
+    /// Starts all machines as members that know each other but have exchanged no packet; real joins
+    /// are too slow for hundreds.
     func startFormed() throws {
         let seats = machines.map {
             FormedCluster.Seat(

@@ -2,19 +2,19 @@ import Model
 
 @testable import Gossip
 
-/// Memberships on a virtual network in virtual time: one seed, one run.
+/// Gossiping nodes on a virtual network in virtual time; the seed determines the run.
 final class VirtualNetwork {
-    /// One machine: its disk outlives the process.
+    /// One machine, whose disk outlives its process.
     struct Machine {
         var number: Int
         var key: NodeKey
-        /// A key that is to take its place, on disk beside it.
+        /// The key of a pending rotation, stored beside the current key.
         var nextKey: NodeKey?
         var membership: Membership?
-        /// The key that its streams prove.
+        /// The key that the machine proves in stream handshakes.
         var streamKey: PublicKey?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
-        /// A frozen process neither hears nor speaks; what arrives meanwhile waits for it.
+        /// Whether the process is frozen: it sends nothing, and incoming packets wait.
         var isFrozen = false
         var backlog: [Event] = []
         var nextWake: Instant?
@@ -23,7 +23,7 @@ final class VirtualNetwork {
         var notes: Notes = Notes()
     }
 
-    /// What a machine has told its surroundings.
+    /// The effects that a machine has emitted.
     struct Notes {
         var delivered: [(from: NodeID, payload: [UInt8])] = []
         var piggybacks: [(piggyback: [UInt8], from: NodeID, isAnswer: Bool)] = []
@@ -32,19 +32,18 @@ final class VirtualNetwork {
         var joinedAt: Instant?
         var refusal: JoinRefusal?
         var isUnreachable = false
-        /// Where younger lives of the machine's key were met.
+        /// The addresses at which this machine met duplicates of itself.
         var duplicatesRefused: [PeerAddress] = []
-        /// The elder for which it has stopped.
+        /// The original's address, if this machine stopped as a duplicate.
         var original: PeerAddress?
         var hasLeft = false
-        /// Changes of the ring of keys that it has taken in.
+        /// The key-ring changes that the machine has applied.
         var ringChanges: [KeyRingChange] = []
         var isEvicted = false
         var keysRenewed = 0
         var isSuperseded = false
     }
 
-    /// Something on its way to a machine.
     enum Event {
         case packet([UInt8], from: Int, Channel)
         case wake
@@ -81,7 +80,7 @@ final class VirtualNetwork {
     var duplication = 0.0
     /// Whether bytes pass from one machine to another.
     var isOpen: (_ from: Int, _ to: Int, Channel) -> Bool = { _, _, _ in true }
-    /// By how much later than they wish machines are woken.
+    /// How late each machine's timers fire.
     var lag: [Int: Duration] = [:]
     /// Set to make events cost CPU time.
     var processors: Processors?
@@ -128,7 +127,7 @@ final class VirtualNetwork {
 
     // MARK: Machines
 
-    /// Starts a machine's process from its disk; with a genesis it founds.
+    /// Starts a machine's process from its disk; with `genesis` it bootstraps.
     func start(
         _ number: Int, genesis: Genesis? = nil, key: NodeKey? = nil, address: PeerAddress? = nil
     ) throws {
@@ -171,7 +170,7 @@ final class VirtualNetwork {
         push(.wake, to: number, at: now)
     }
 
-    /// Founds with machine 0 and lets all others join by its token, one after another.
+    /// Bootstraps machine 0, and joins all others with its token, one after another.
     func form(settling time: Duration = .seconds(20)) throws {
         try bootstrap()
         for number in machines.indices.dropFirst() {
@@ -277,8 +276,8 @@ final class VirtualNetwork {
         push(.packet(bytes, from: from, channel), to: to, at: due)
     }
 
-    /// Whether a stream's handshake lets this frame through, as the daemon's transport would: the right
-    /// node answers, and the caller may say it under its key.
+    /// Whether the daemon's stream handshake would pass this frame: the right node answers, and the
+    /// caller's key may send the frame.
     private func isProven(_ bytes: [UInt8], _ from: Int, _ to: Int, called: NodeID) -> Bool {
         guard let caller = machines[from].membership, let key = machines[from].streamKey?.id,
             let answering = machines[to].membership, let answer = machines[to].streamKey?.id
@@ -387,9 +386,9 @@ final class VirtualNetwork {
 
     // MARK: Thieves
 
-    /// Says something as another machine would that had its key, under the boot ID that it last had.
+    /// Sends a message with a machine's stolen key, under that machine's last boot ID.
     ///
-    /// The machine itself should be silent by then: the two would share their counters.
+    /// The machine itself should be silent by then, or the two would share their counters.
     func speak(
         as thief: Int, boot: BootID, to victim: Int, _ message: GossipMessage,
         via channel: Channel = .datagram
@@ -397,7 +396,7 @@ final class VirtualNetwork {
         speak(as: thief, boot: boot, to: victim, bytes: message.encoded, via: channel)
     }
 
-    /// Says something that need not be a message.
+    /// Sends arbitrary bytes with a machine's stolen key.
     func speak(
         as thief: Int, boot: BootID, to victim: Int, bytes payload: [UInt8],
         via channel: Channel = .datagram
@@ -409,7 +408,7 @@ final class VirtualNetwork {
         tell(victim, .received(bytes, from: VirtualNetwork.address(thief), via: channel))
     }
 
-    /// A packet for a member of a cluster, signed and veiled as the core of whoever has `key` would.
+    /// A packet for a member, signed and encrypted as a node with `key` would do it.
     func packet(
         _ payload: [UInt8], by key: NodeKey, boot: BootID, counter: UInt64, to receiver: Int,
         via channel: Channel
@@ -440,7 +439,7 @@ final class VirtualNetwork {
         machines[observer].membership?.member(id(member))?.state
     }
 
-    /// Whether each of these sees exactly these alive.
+    /// Whether each of these machines sees exactly these machines alive.
     func allSee(_ numbers: some Collection<Int>) -> Bool {
         // `run(for:until:)` asks after every event, so the cheap comparison comes first.
         let count = numbers.count
@@ -454,7 +453,7 @@ final class VirtualNetwork {
         }
     }
 
-    /// How often some of `observers` took one of `members` for dead since `begin`.
+    /// How often any of `observers` declared any of `members` dead since `begin`.
     func deaths(
         of members: some Collection<Int>, seenBy observers: some Collection<Int>,
         since begin: Instant

@@ -8,7 +8,7 @@ extension DotSet {
 }
 
 extension RangedMap {
-    /// Traps when the parts contradict each other.
+    /// Traps if the value's parts are inconsistent.
     package func checkInvariants() {
         precondition(chunks.map(\.keys.count).reduce(0, +) == count, "the count is wrong")
         precondition(chunks.map { $0.keys[0] } == firstKeys, "the first keys are wrong")

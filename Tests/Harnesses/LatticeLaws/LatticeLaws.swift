@@ -3,7 +3,7 @@ package import CRDT
 /// The laws of a join-semilattice, checked over seeded random values.
 ///
 /// A value is built from steps, so that a counterexample can be shrunk: steps are left out as long
-/// as the law stays broken. What is left is hardly ever more than a handful.
+/// as the law stays broken. Rarely do more than a handful remain.
 package struct LatticeLaws<Step, Value: Lattice & Equatable> {
     /// The laws, by name.
     package enum Law: String, CaseIterable {
@@ -15,17 +15,17 @@ package struct LatticeLaws<Step, Value: Lattice & Equatable> {
         case idempotent
         /// (a ⊔ b) ⊔ b = a ⊔ b, and likewise with a: nothing that was joined gets lost.
         case inflationary
-        /// A join says that it has grown when it has, and only then.
+        /// A join reports a change exactly when the value has grown.
         case truthful
-        /// The join of the steps' own values, in any order and repeated, is the value of all steps.
+        /// Joining each step's own value, in any order and with repeats, equals applying all steps.
         case deltas
     }
 
     /// A broken law, and the smallest steps found that break it.
     package struct Counterexample {
-        /// The law.
+        /// The broken law.
         package var law: Law
-        /// The seed that found it.
+        /// The seed that found the counterexample.
         package var seed: UInt64
         /// The steps of a, b and c.
         package var steps: [[Step]]
@@ -38,7 +38,7 @@ package struct LatticeLaws<Step, Value: Lattice & Equatable> {
     /// Makes a checker.
     ///
     /// - Parameters:
-    ///   - hasDeltas: Whether a step means the same alone as after others: its value is a delta.
+    ///   - hasDeltas: Whether each step's value is a delta, which does not depend on earlier steps.
     ///   - draw: Draws one step.
     ///   - build: Applies steps in order to the bottom value.
     package init(
@@ -116,7 +116,7 @@ package struct LatticeLaws<Step, Value: Lattice & Equatable> {
     }
 }
 
-/// SplitMix64: the tests of lattices know no other module.
+/// SplitMix64, defined here because the lattice tests import no other module.
 package struct Splitmix: RandomNumberGenerator {
     /// The whole state.
     package var state: UInt64

@@ -1,4 +1,4 @@
-/// An object of which each operation takes effect at one moment between its call and its return.
+/// An object whose operations each take effect at one moment between call and return.
 protocol SequentialObject {
     associatedtype State: Hashable
     associatedtype Operation
@@ -6,8 +6,7 @@ protocol SequentialObject {
     /// The state before any operation.
     var initial: State { get }
 
-    /// The states that an operation may lead to from this one; none if it could not have answered
-    /// as it did.
+    /// The possible states after an operation; empty if its answer is impossible in `state`.
     func states(after operation: Operation, from state: State) -> [State]
 }
 
@@ -15,14 +14,14 @@ protocol SequentialObject {
 struct TimedOperation<Operation> {
     var operation: Operation
     var called: Int64
-    /// `nil` for one that never returned: it may have taken effect at any later time, or never.
+    /// `nil` if the operation never returned: it may take effect at any later time, or never.
     var returned: Int64?
 }
 
 /// Looks for an order of the operations that explains a history.
 ///
-/// Source: Wing and Gong, "Testing and Verifying Concurrent Objects" (1993), with the memory of
-/// visited configurations after Lowe, "Testing for Linearizability" (2017), as Porcupine has it.
+/// Source: Wing and Gong, "Testing and Verifying Concurrent Objects" (1993), with the cache of
+/// visited configurations from Lowe, "Testing for Linearizability" (2017), as in Porcupine.
 struct LinearizabilityChecker<Object: SequentialObject> {
     /// What a search found.
     enum Verdict: Equatable {
@@ -37,7 +36,7 @@ struct LinearizabilityChecker<Object: SequentialObject> {
     private var visited: Set<Configuration> = []
     private var stepsLeft: Int
 
-    /// What is done, and what it has led to.
+    /// The operations linearized so far, and the resulting state.
     private struct Configuration: Hashable {
         var done: [UInt64]
         var state: Object.State
@@ -56,7 +55,7 @@ struct LinearizabilityChecker<Object: SequentialObject> {
         _ object: Object, _ operations: [TimedOperation<Object.Operation>], stepsMax: Int = 400_000
     ) {
         self.object = object
-        // Those that returned first are tried first; the pending ones last.
+        // Try operations in the order of their returns, and pending ones last.
         self.operations = operations.sorted {
             ($0.returned ?? .max, $0.called) < ($1.returned ?? .max, $1.called)
         }
@@ -72,7 +71,7 @@ struct LinearizabilityChecker<Object: SequentialObject> {
             guard let next = successors(of: configuration) else { return .linearizable }
             stepsLeft -= 1
             guard stepsLeft > 0 else { return .undecided }
-            // Reversed: the likeliest one is taken off the end first.
+            // Push in reverse, so that the likeliest successor is popped first.
             for successor in next.reversed() where visited.insert(successor).inserted {
                 open.append(successor)
             }
@@ -80,7 +79,7 @@ struct LinearizabilityChecker<Object: SequentialObject> {
         return .notLinearizable
     }
 
-    /// What may come next; `nil` when everything that returned is done.
+    /// The possible next configurations; `nil` once all returned operations are linearized.
     private func successors(of configuration: Configuration) -> [Configuration]? {
         guard
             let first = operations.indices.first(where: { !configuration.contains($0) }),
@@ -89,10 +88,10 @@ struct LinearizabilityChecker<Object: SequentialObject> {
         var next: [Configuration] = []
         for index in first..<operations.count where !configuration.contains(index) {
             let operation = operations[index]
-            // Nothing that was called after another one's return comes before it.
+            // An operation called after another's return cannot precede it.
             guard operation.called <= end else { continue }
             for state in object.states(after: operation.operation, from: configuration.state) {
-                // One that never returned and changes nothing need not have happened.
+                // Skip an operation that never returned and changes nothing.
                 if operation.returned == nil, state == configuration.state { continue }
                 next.append(configuration.with(index, state))
             }

@@ -3,7 +3,7 @@ import ProtocolInspection
 
 @testable import Lock
 
-/// What happened in a bench, and what of it must not have happened.
+/// The events that a lock bench observed, and the rule violations among them.
 struct BenchRecord {
     private(set) var violations: [String] = []
     var messages = 0
@@ -22,18 +22,18 @@ struct BenchRecord {
     var behind: Set<Int> = []
     var generations: [Int: UInt32] = [:]
     var recoveriesRefused = 0
-    /// Why a machine did not begin the lock anew, as it said last.
+    /// Each machine's latest reason for refusing to force a new quorum.
     var recoveryRefusals: [Int: RecoveryRefusal] = [:]
-    /// Machines that have found another lock than theirs, and whether they gave up their own.
+    /// The machines that met another generation's lock, and whether each switched to it.
     var otherLocks: [Int: Bool] = [:]
-    /// How often a leader has asked for what is collected.
+    /// How often a leader has asked for the set of collected tasks.
     var collectedAsked = 0
-    /// What machines have heard of changes of the ring of keys from their own log.
+    /// The key-ring changes that each machine has applied from its own log.
     var ringChanges: [Int: Set<KeyRingChange>] = [:]
     var ringChangeAnswers: [(machine: Int, answer: RingChangeAnswer)] = []
-    /// Who wanted to show amendments to whom.
+    /// Each request to send key-ring changes, with its sender and receiver.
     var shown: [(by: Int, to: Int)] = []
-    /// The first close of each task that was told.
+    /// The first reported close of each task.
     var outcomes: [TaskID: TaskOutcome] = [:]
 
     fileprivate var claims: [ContainerID: Int] = [:]
@@ -46,7 +46,7 @@ struct BenchRecord {
         violations.append("\(now / 1_000_000) ms: \(text)")
     }
 
-    /// Replicas that applied the same entries are the same, and their tokens only rise.
+    /// Checks that replicas at the same log index are equal, and that tokens only rise.
     mutating func note(appliedBy node: LockNode, of number: Int, at now: Int64) {
         let index = node.appliedIndex
         guard seen[number] != index, index > 0 else { return }
@@ -74,7 +74,7 @@ struct BenchRecord {
 }
 
 extension LockBench {
-    /// The rules, each looked at where it could break.
+    /// Records an effect, and checks the rules that it could break.
     func observe(_ effect: LockEffect, _ machine: Machine) {
         history?.returned(effect, to: machine.number, at: now)
         switch effect {
@@ -151,7 +151,7 @@ extension LockBench {
         }
     }
 
-    /// Thaws what the lock allows to go on.
+    /// Thaws the paused containers that the lock allows to resume.
     func resume(on machine: Machine) {
         for task in machine.paused.sorted() {
             if let token = machine.running[task] {
@@ -229,7 +229,7 @@ extension LockBench {
         }
     }
 
-    /// No two live copies of a task, whoever knows of them.
+    /// Checks that at most one machine runs the task.
     private func checkCopies(of task: TaskID) {
         let copies = machines.values.filter { isLive(task, on: $0) }.map(\.number).sorted()
         if copies.count > 1 { record.fail("\(task) runs on \(copies)", at: now) }

@@ -2,7 +2,7 @@ import Model
 
 @testable import Lock
 
-/// One machine: a clock, a disk, a daemon that may be away, and containers.
+/// One machine: a clock, a disk, a daemon that may be down, and containers.
 final class Machine {
     /// An ordered map per space, as nodes have one.
     struct Disk {
@@ -43,27 +43,27 @@ final class Machine {
     var disk = Disk()
     var writes: [(ticket: LockTicket, writes: [DurableWrite], due: Int64)] = []
     var refusesWrites = false
-    /// How much faster than real time its clock runs, and what the clock showed at the beginning.
+    /// The clock's speed relative to real time; `offset` is its initial reading.
     var rate: Double
     var offset: Int64
-    /// Its last start: instants that were written before it are worth nothing.
+    /// The machine's current boot; instants stored in an earlier boot are invalid.
     var boot: MachineBoot
     var frozenUntil: Int64 = 0
-    /// Whether its guard hears of no earlier deadline.
+    /// Whether the guard ignores requests to shorten the lease.
     var isGuardFrozen = false
     var hasLeft = false
 
-    /// Containers by task, and the lease that they hang on.
+    /// The fencing token of each task's container.
     var running: [TaskID: FencingToken] = [:]
-    /// Those of them that are frozen.
+    /// The tasks in `running` that are frozen.
     var paused: Set<TaskID> = []
-    /// Tasks that the lock was asked for.
+    /// The tasks with a pending claim request.
     var asked: Set<TaskID> = []
     var session: SessionID?
     var leaseUntil: Instant = .zero
-    /// Until when each session's lease was good at most, as the machine was told.
+    /// The latest lease end that the machine was given for each session.
     var promises: [SessionID: Instant] = [:]
-    /// What it thinks of the others; and since when it does not hear them.
+    /// The machine's member list; `unheardSince` has when each peer fell silent.
     var memberList: [Int: LockMember] = [:]
     var unheardSince: [Int: Int64] = [:]
     var joined: Int64
@@ -76,12 +76,12 @@ final class Machine {
         joined = since
     }
 
-    /// What its clock shows at a point of real time.
+    /// The machine's clock reading at a point of real time.
     func local(_ now: Int64) -> Instant {
         Instant(nanoseconds: offset + Int64(Double(now) * rate))
     }
 
-    /// When it next has something to do, in real time.
+    /// The real time of the machine's next deadline or disk write.
     var nextDue: Int64? {
         guard let node else { return nil }
         var due = writes.first?.due
@@ -94,7 +94,7 @@ final class Machine {
 }
 
 extension LockBench {
-    /// Tells each machine who is there; silence of a second and a half counts as death.
+    /// Updates each machine's member list; silence for `deathAfter` counts as death.
     func look() {
         for number in machines.keys.sorted() {
             guard let machine = machines[number], machine.node != nil else { continue }

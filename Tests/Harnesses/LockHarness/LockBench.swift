@@ -3,12 +3,11 @@ import Raft
 
 @testable import Lock
 
-/// Locks of a few machines on a virtual network, with virtual disks and clocks that drift.
+/// The locks of a few machines on a virtual network, with virtual disks and drifting clocks.
 ///
-/// One thread, one seed. Containers outlive the daemon that started them, until the guard ends
-/// them with the lease. What must hold is checked at each effect.
+/// One thread, one seed. Containers outlive the daemon that started them, until the guard kills
+/// them at the lease's end. The invariants are checked at each effect.
 final class LockBench {
-    /// A message under way.
     struct Wire {
         var from: Int
         var to: Int
@@ -16,22 +15,22 @@ final class LockBench {
         var arrives: Int64
     }
 
-    /// A direction in which nothing arrives.
+    /// One direction of a link between two machines.
     struct Cut: Hashable {
         var from: Int
         var to: Int
     }
 
     let configuration: LockConfiguration
-    /// Machines whose operators configured something else.
+    /// Per-machine overrides of `configuration`.
     var otherConfigurations: [Int: LockConfiguration] = [:]
     var random: SeededGenerator
-    /// Real time, in nanoseconds; no machine knows it.
+    /// Real time, in nanoseconds; machines see only their own clocks.
     private(set) var now: Int64 = 0
     var machines: [Int: Machine] = [:]
     var wires: [Wire] = []
     var cuts: Set<Cut> = []
-    /// The chance of a message to get lost, to be doubled, and to be late by up to a second.
+    /// The chances that a message is lost, duplicated, or delayed by up to a second.
     var loss = 0.0
     var doubling = 0.0
     var lateness = 0.0
@@ -41,26 +40,26 @@ final class LockBench {
     var syncTime: Duration = .microseconds(300)
     var partitionPolicies: [TaskID: PartitionPolicy] = [:]
     var restartPolicies: [TaskID: RestartPolicy] = [:]
-    /// Where machines stand, if their operators say so.
+    /// The configured zone of each machine, if any.
     var zones: [Int: String] = [:]
     /// Whether a node asks for a session at once when it has none, as a daemon does.
     var opensSessions = true
-    /// Sees each message that is sent; returns what travels in its place, if anything.
+    /// Intercepts each sent message; returns the message to deliver, or `nil` to drop it.
     var filter: ((Wire, LockMessage) -> LockMessage?)?
-    /// How much longer than usual messages take in some directions.
+    /// Extra message delay for some directions.
     var detours: [Cut: Duration] = [:]
-    /// Which of the machines with one identity gets the mail for it; else the first one.
+    /// Which duplicate receives the messages for a node ID; by default the original.
     var mailboxes: [Int: Int] = [:]
-    /// The same for the mail of one sender alone.
+    /// Like `mailboxes`, but only for one sender's messages.
     var privateMail: [Cut: Int] = [:]
-    /// Whether copies of a voter's disk know what they are, as a node's do.
+    /// Whether a copy of a voter's disk detects that it is a copy, as real nodes do.
     var knowsCopies = false
-    /// Whether copies can't be told from their originals, as where all machines come from one image.
+    /// Whether duplicates have their original's machine ID, as when all come from one image.
     var areMachinesAlike = false
-    /// After how much silence a machine is taken for dead.
+    /// How long a machine may be silent before it counts as dead.
     var deathAfter: Duration = .milliseconds(1_500)
     var record = BenchRecord()
-    /// What clients asked and heard, if anybody wants to judge it.
+    /// The clients' requests and answers; set it to check linearizability.
     var history: LockHistory?
     private var nextLook: Int64 = 0
 
@@ -78,7 +77,7 @@ final class LockBench {
         self.init(seed: seed, configuration: configuration)
     }
 
-    /// Machines whose numbers differ by a hundred have the same identity.
+    /// A machine's node ID; machines whose numbers differ by a hundred share it.
     static func id(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64(number % 100))) }
     static func number(_ id: NodeID) -> Int { Int(id.value.low) }
     static func task(_ number: Int) -> TaskID { TaskID(Wide128(high: 7, low: UInt64(number))) }
@@ -87,7 +86,7 @@ final class LockBench {
         BirthDot(origin: BootID(99), sequence: task.value.low)
     }
 
-    /// What passes for a good signature.
+    /// The only signature that the bench accepts as valid.
     static let signature: [UInt8] = [7]
 
     // MARK: Machines
@@ -99,7 +98,6 @@ final class LockBench {
         start(number)
     }
 
-    /// Makes machines 1…count and lets their locks settle.
     func bootstrap(_ count: Int, settle: Duration = .seconds(4)) {
         for number in 1...count { add(number) }
         run(for: settle)
@@ -139,7 +137,7 @@ final class LockBench {
         if opensSessions { openSession(number) }
     }
 
-    /// Another machine comes up with a copy of this one's disk; mail still goes to the first one.
+    /// Starts a duplicate from a copy of a machine's disk; messages still go to the original.
     func clone(_ number: Int, as place: Int = 100) {
         guard let original = machines[number] else { return }
         let offset = Int64(random.next() % 1_000_000_000_000)
@@ -149,9 +147,9 @@ final class LockBench {
         start(copy.number)
     }
 
-    /// Stops a daemon; of its pending writes the first `survivors` had reached the disk.
+    /// Stops a daemon; only its first `survivors` pending writes reach the disk.
     ///
-    /// Containers go on, unless the machine itself restarts: then its clock begins anew as well.
+    /// Containers keep running, unless `isReboot`, which also resets the machine's clock.
     func crash(_ number: Int, survivors: Int = 0, isReboot: Bool = false) {
         guard let machine = machines[number] else { return }
         for write in machine.writes.prefix(survivors) { machine.disk.apply(write.writes) }
@@ -167,7 +165,7 @@ final class LockBench {
         machine.offset = Int64(random.next() % 1_000_000_000_000)
     }
 
-    /// No two machines share the mark of a start.
+    /// A reboot adds this to the boot's value, so that no two machines share one.
     private static let bootStep: UInt64 = 1_000
 
     func openSession(_ number: Int) {
@@ -180,7 +178,7 @@ final class LockBench {
         claim(number, tasks.map(LockBench.task))
     }
 
-    /// Asks for tasks for which this machine does not ask already.
+    /// Requests claims on the tasks that this machine neither runs nor has requested.
     func claim(_ number: Int, _ tasks: [TaskID]) {
         guard let machine = machines[number], machine.node != nil else { return }
         let fresh = tasks.filter { machine.running[$0] == nil && !machine.asked.contains($0) }
@@ -195,20 +193,20 @@ final class LockBench {
             onPartition: partitionPolicies[task] ?? .rerun)
     }
 
-    /// The container ends, then its claim is given back.
+    /// Ends a task's container, and releases its claim.
     func release(_ number: Int, _ task: TaskID, backoff: Duration = .zero) {
         guard let token = machines[number]?.running.removeValue(forKey: task) else { return }
         step(number, .release(task, token, notBefore: backoff))
     }
 
-    /// The container ends, and with it the task.
+    /// Ends a task's container, and closes the task.
     func close(_ number: Int, _ task: TaskID) {
         guard let token = machines[number]?.running.removeValue(forKey: task) else { return }
         let outcome = TaskOutcome(kind: .complete, exit: ExitStatus(code: Int32(number)))
         step(number, .close(task, token, outcome))
     }
 
-    /// Ends or freezes what hangs on the lease.
+    /// Kills or freezes the containers that depend on the lease.
     func kill(on machine: Machine) {
         machine.running = machine.running.filter { partitionPolicies[$0.key] ?? .rerun != .rerun }
         machine.paused = Set(machine.running.keys.filter { partitionPolicies[$0] == .pause })
@@ -260,7 +258,6 @@ final class LockBench {
 
     // MARK: Time
 
-    /// Lets everything happen that is due within `span`.
     func run(for span: Duration) {
         let end = now + span.nanoseconds
         while let due = nextDue, due <= end { advance(to: due) }
@@ -337,7 +334,7 @@ final class LockBench {
     func step(_ number: Int, _ event: LockEvent) {
         guard let machine = machines[number], var node = machine.node else { return }
         history?.called(event, by: machine, at: now)
-        // One owner: else every event would copy the whole node.
+        // Keep the node uniquely referenced, or every event would copy all of it.
         machine.node = nil
         var effects: [LockEffect] = []
         node.handle(event, at: machine.local(now)) { effects.append($0) }

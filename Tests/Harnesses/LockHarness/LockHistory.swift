@@ -2,15 +2,15 @@ import Model
 
 @testable import Lock
 
-/// What the nodes of a bench asked of the lock and heard from it, as operations on single tasks.
+/// The lock requests and answers of a bench's nodes, as operations on single tasks.
 ///
-/// Linearizability is local: a history is linearizable if that of each task is.
+/// Linearizability is local: a history is linearizable if each task's history is.
 struct LockHistory {
     private(set) var tasks: [TaskID: [TimedOperation<TaskObject.Operation>]] = [:]
     private(set) var sessions: [SessionID: [TimedOperation<SessionObject.Operation>]] = [:]
-    /// Operations that have not returned, by machine: where to find them.
+    /// The positions in `tasks` of each machine's pending operations.
     private var waiting: [Int: [(task: TaskID, index: Int)]] = [:]
-    /// Claims of which an end was told, and that they are gone is told next, by machine.
+    /// Each machine's claims that got `closed`, and whose `released` is still to come.
     private var told: [Int: [ContainerID]] = [:]
     private var openings: [Int: (called: Int64, kept: [TaskID: FencingToken])] = [:]
     private var renewals: [Int: [(number: UInt64, session: SessionID, index: Int)]] = [:]
@@ -23,7 +23,7 @@ struct LockHistory {
     mutating func called(_ event: LockEvent, by machine: Machine, at now: Int64) {
         switch event {
         case .acquire(let requests):
-            // Others are denied on the spot, and never reach the lock.
+            // Without a usable session, a request is denied locally and never reaches the lock.
             guard machine.node?.mayAcquire == true, let session = machine.node?.session?.id else {
                 return
             }
@@ -69,7 +69,7 @@ struct LockHistory {
                 told[number, default: []].append(ContainerID(task: task, token: own))
             }
         case .released(let task, let token):
-            // The same answer tells of the end first, then that the claim is gone.
+            // One answer yields `closed` and then `released`; count it only once.
             let claim = ContainerID(task: task, token: token)
             if let place = told[number]?.firstIndex(of: claim) {
                 told[number]?.remove(at: place)
@@ -96,7 +96,7 @@ struct LockHistory {
         case .notBefore: end(task, number, now) { $0.answeredAcquire(.backingOff) }
         case .collected: break
         case .noSession:
-            // Void for its node; what the lock has made of it nobody knows.
+            // The node gave the request up; whether the lock applied it is unknown.
             waiting[number]?.removeAll { entry in
                 guard entry.task == task,
                     case .acquire? = tasks[task]?[entry.index].operation
@@ -106,7 +106,7 @@ struct LockHistory {
         }
     }
 
-    /// Ends the first operation on the task that takes the answer; returns it.
+    /// Completes the task's first pending operation that matches the answer, and returns it.
     @discardableResult
     private mutating func end(
         _ task: TaskID, _ number: Int, _ now: Int64,
@@ -164,7 +164,7 @@ struct LockHistory {
         sessions[session]?[entry.index].returned = now
     }
 
-    /// A daemon is gone: what it asked for may happen yet, and it never hears of it.
+    /// Records a crash: the daemon's pending requests may still take effect, but never return.
     mutating func crashed(_ number: Int) {
         waiting[number] = nil
         told[number] = nil
@@ -180,7 +180,7 @@ struct LockHistory {
 
     // MARK: Verdict
 
-    /// The tasks and sessions whose histories nothing explains.
+    /// The tasks and sessions whose histories are not linearizable.
     func problems(of bench: LockBench) -> [String] {
         var problems: [String] = []
         for (task, operations) in tasks.sorted(by: { $0.key < $1.key }) {
@@ -200,7 +200,7 @@ struct LockHistory {
     }
 }
 
-/// A session, as an object: renewed while it lives, ended once.
+/// The sequential model of a session: renewed while it is alive, and ended once.
 struct SessionObject: SequentialObject {
     enum Operation { case renew, end }
 

@@ -2,15 +2,15 @@ import Model
 
 @testable import Lock
 
-/// The lock's entry of one task, as its clients see it.
+/// The sequential model of one task's entry in the lock.
 struct TaskObject: SequentialObject {
-    /// What the task's policies say; they decide what a lost session leaves behind.
+    /// The task's policies, which decide the state after a lost session.
     let waits: Bool
     let isLastAttempt: Bool
 
     enum State: Hashable {
         case absent
-        /// Held; of a claim that nobody was told of, token and session are not known.
+        /// Claimed; the token and session are unknown until an answer reveals them.
         case held(Claim)
         case open(last: FencingToken)
         case closed(TaskOutcome)
@@ -20,7 +20,7 @@ struct TaskObject: SequentialObject {
         var node: Int
         var session: SessionID?
         var token: FencingToken?
-        /// The token is larger than this one.
+        /// An exclusive lower bound on the claim's token.
         var above: FencingToken
         /// The session has expired, and the claim outlives it.
         var isOrphan = false
@@ -59,7 +59,7 @@ struct TaskObject: SequentialObject {
             return .acquire(node, session, answer)
         }
 
-        /// The answer to a release or a close of this token.
+        /// This operation with its answer; `nil` if the answer does not match.
         func answeredEnd(token: FencingToken?, _ outcome: TaskOutcome?) -> Operation? {
             switch self {
             case .release(let node, let own, nil):

@@ -1,7 +1,7 @@
 package import ControlAPI
 
 extension OpenEnum {
-    /// Tests write a state as its word in JSON, and so check that word too.
+    /// Lets tests write a state as its JSON name, which also checks that name.
     package init(stringLiteral name: String) { self.init(name) }
 }
 

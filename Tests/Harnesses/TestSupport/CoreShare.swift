@@ -7,7 +7,7 @@ package import Testing
 /// its admission.
 package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
     fileprivate static let slotsPerCore = 3
-    /// More clusters than these cores admit would use up a stock kernel's inotify instances.
+    /// The most cores to count; more clusters would exhaust a stock kernel's inotify instances.
     private static let coresMax = 4
 
     private static let slots: TestSlots = {
@@ -38,8 +38,8 @@ package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
         }
     }
 
-    /// Lets the tests that only compute go first: they need no admission, and while they hold all
-    /// threads, another test's connections would time out.
+    /// Waits for the compute-only tests, which need no admission: while they hold all threads,
+    /// another test's connections would time out.
     private static func awaitFreeThreads() async throws {
         var promptCount = 0
         while promptCount < 20 {

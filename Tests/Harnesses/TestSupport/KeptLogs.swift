@@ -21,7 +21,7 @@ package final class KeptLogs: Sendable {
             "\(file)-\(test.sourceLocation.line)-\(UUID().uuidString.prefix(8))")
     }
 
-    /// Those of the running test, which is about to start daemons.
+    /// Returns the logs of the running test, which is about to start daemons.
     package static func begin() throws -> KeptLogs {
         let logs = try #require(current, "give the suite the trait .sharesCore or .needsCore")
         logs.hasDaemons.store(true, ordering: .relaxed)

@@ -1,11 +1,11 @@
 import Foundation
 package import Testing
 
-/// What a test needs of the machine.
+/// Checks for the programs and privileges that tests need.
 ///
-/// `Scripts/test` installs it. A plain `swift test` skips the test without it, and says why.
+/// `Scripts/test` installs them. A plain `swift test` skips a test that lacks one, and says why.
 package enum Prerequisites {
-    /// What a node needs, and what tests look at nodes and tasks with.
+    /// The programs and files that a node needs, or that tests use to inspect it.
     private static let nodeParts = [
         "crun", "conmon", "/usr/share/containers/seccomp.json", "skopeo", "zstd", "xz",
         "ip", "ps", "jq", "curl", "openssl", "git", "make", "python3",

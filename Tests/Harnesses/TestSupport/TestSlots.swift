@@ -15,8 +15,8 @@ package actor TestSlots {
 
     /// Waits for a share.
     ///
-    /// Small shares go first, so no slot idles for a large one. Then names decide, so the next test of a
-    /// serialized suite does not queue behind all others.
+    /// Small shares go first, so no slot idles for a large one. Ties go by name, so the next test
+    /// of a serialized suite does not queue behind all others.
     package func take(_ share: Int, for name: String) async {
         await withCheckedContinuation { admission in
             let place = waiters.firstIndex { ($0.share, $0.name) > (share, name) }

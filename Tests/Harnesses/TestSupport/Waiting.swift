@@ -5,15 +5,15 @@ package struct NeverHappened: Error, CustomStringConvertible {
     package init(description: String) { self.description = description }
 }
 
-/// How long a test waits for a condition; it only ends a test that fails, however slow the machine is.
+/// How long a test waits for a condition; long enough that only a failing test reaches it.
 package let patience: Duration = .seconds(300)
 
-/// The longest pause between two looks at a condition.
+/// The longest pause between two polls of a condition.
 private let pauseMax: Duration = .milliseconds(500)
 
 /// Waits until a condition holds.
 ///
-/// The pauses grow with the time that has passed, so that looking leaves the CPU to what is awaited.
+/// The pauses grow with the elapsed time, so that polling leaves the CPU to the code under test.
 package func eventually(
     _ what: String, within limit: Duration = patience,
     _ condition: () async throws -> Bool
@@ -26,7 +26,7 @@ package func eventually(
     }
 }
 
-/// The same for `sh`: defines `await COMMAND…`, which ends the script if the command never succeeds.
+/// Defines `await COMMAND…` for `sh`, which retries, and ends the script if it never succeeds.
 package let shellAwait = #"""
     await() {
         { await_flags=$-; set +x; } 2>/dev/null

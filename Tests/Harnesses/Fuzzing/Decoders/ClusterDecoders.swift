@@ -7,9 +7,8 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// Everything in the targets of `Node` that is made from bytes.
+/// The byte decoders in the targets that make up `Node`.
 enum ClusterDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder(ArraySummary.self),
         ByteDecoder(AttemptRow.self),
@@ -32,11 +31,11 @@ enum ClusterDecoders {
         // A delta that can't be read is left out.
         ByteDecoder(TableDeltas.self, .settled),
         ByteDecoder(TableMessage.self, .settled),
-        // What can't be placed in a row is not written again.
+        // Parts that do not belong to a row are dropped on re-encoding.
         ByteDecoder(TaskDelta.self, .settled),
         ByteDecoder(TaskRecord.Close.self),
         ByteDecoder(TaskRecord.Submission.self, .settled),
-        // Of an earlier version's, that there was no count yet is written down.
+        // Older rows lack `endSeenMinutes`, which re-encoding adds.
         ByteDecoder(TaskRow.self, .settled),
         ByteDecoder(UseMessage.self),
         ByteDecoder("Content.ImageMessage", .canonical) { bytes in
@@ -52,7 +51,7 @@ enum ClusterDecoders {
             return skip.outcome.reason.bytes
         },
         ByteDecoder("Table.TableRow", .unwritten) { bytes in
-            // The key comes first; all of them have one of two sizes.
+            // The row's key comes first, and has one of two sizes.
             let size = min(bytes.first.map { $0 < 3 ? 9 : 17 } ?? 0, bytes.count)
             let row = DurableImage.Row(
                 key: Array(bytes[..<size]), value: Array(bytes[size...]))

@@ -3,9 +3,8 @@ import Model
 
 @testable import ControlAPI
 
-/// Everything in `ControlAPI` that is made from JSON or text.
+/// The JSON and text decoders in `ControlAPI`.
 enum ControlAPIDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         json(APITokenRequest.self),
         json(APITokenStatusView.self),

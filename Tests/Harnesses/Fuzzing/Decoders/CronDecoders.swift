@@ -3,9 +3,8 @@ import ProtocolInspection
 
 @testable import Cron
 
-/// Everything in `Cron` that is made from bytes or text.
+/// The byte and text decoders in `Cron`.
 enum CronDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder(text: "Cron.CronExpression", .unwritten) { text in
             let expression = try CronExpression(text)

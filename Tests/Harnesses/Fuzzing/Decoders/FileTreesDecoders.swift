@@ -2,9 +2,8 @@ import Model
 
 @testable import FileTrees
 
-/// Everything in `FileTrees` that is made from bytes or text which others wrote.
+/// The decoders of untrusted bytes and text in `FileTrees`.
 enum FileTreesDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder("FileTrees.BlobCodec", .unwritten) { try Array(BlobCodec().decode($0)) },
         ByteDecoder("FileTrees.TreeManifest", .canonical) { bytes in

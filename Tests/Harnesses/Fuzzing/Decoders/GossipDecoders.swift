@@ -2,9 +2,8 @@ import Model
 
 @testable import Gossip
 
-/// Everything in `Gossip` that is made from bytes or text.
+/// The byte and text decoders in `Gossip`.
 enum GossipDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder(Admission.self),
         ByteDecoder(AliveStatement.self),
@@ -15,7 +14,7 @@ enum GossipDecoders {
         ByteDecoder(JoinToken.self),
         ByteDecoder(JoinToken.Invitation.self),
         ByteDecoder(LeaveStatement.self),
-        // What newer versions tell of themselves is not kept.
+        // Metadata fields of newer versions are dropped.
         ByteDecoder(NodeMetadata.self, .settled),
         ByteDecoder(NodeOptions.self, .settled),
         ByteDecoder(PublicKey.self),

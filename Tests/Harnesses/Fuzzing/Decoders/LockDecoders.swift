@@ -2,9 +2,8 @@ import Model
 
 @testable import Lock
 
-/// Everything in `Lock` that is made from bytes.
+/// The byte decoders in `Lock`.
 enum LockDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder(AcquireRequest.self),
         ByteDecoder(BirthIntervals.self),
@@ -15,7 +14,7 @@ enum LockDecoders {
         ByteDecoder(LockOperation.self),
         ByteDecoder(LockRequest.self),
         ByteDecoder(LockResult.self),
-        // Older versions have written no machine, or not when it was started.
+        // Rows of older versions lack the machine ID, or the machine's boot.
         ByteDecoder(LockSessionRow.self, .settled),
         ByteDecoder(LockTable.self),
         ByteDecoder(LockTable.Client.self),

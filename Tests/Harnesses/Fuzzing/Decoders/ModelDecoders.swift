@@ -2,9 +2,8 @@ import ProtocolInspection
 
 @testable import Model
 
-/// Everything in `Model` that is made from bytes or text.
+/// The byte and text decoders in `Model`.
 enum ModelDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder(KeyRingChange.self),
         ByteDecoder(KeyRingChange.Kind.self),
@@ -56,7 +55,7 @@ enum ModelDecoders {
         ByteDecoder(TaskID.self),
         ByteDecoder(TaskOutcome.self),
         ByteDecoder(TaskSoftware.self),
-        // What is not said has its default, which is written.
+        // Missing fields get their defaults, which re-encoding writes out.
         ByteDecoder(TaskSpec.self, .settled),
         ByteDecoder(TerminalSize.self),
         ByteDecoder(UnixAccount.self),
@@ -79,7 +78,7 @@ enum ModelDecoders {
         ByteDecoder("Model.ChunkLog", .unwritten, chunkLog),
     ]
 
-    /// The same events wherever the log is cut; the bytes are read as they are, and as records.
+    /// Checks that a log, read raw and as records, gives the same events wherever it is split.
     private static func chunkLog(_ bytes: [UInt8]) throws -> [UInt8] {
         let framed = bytes.split(separator: 0).flatMap { ChunkLog.frame(Array($0)) }
         let stream = bytes + framed
@@ -97,7 +96,7 @@ enum ModelDecoders {
         return []
     }
 
-    /// The same frames, or the same failure, wherever the stream is cut.
+    /// Checks that a stream gives the same frames, or the same failure, wherever it is split.
     private static func frames(_ bytes: [UInt8]) throws -> [UInt8] {
         func frames(cutEvery size: Int) -> (whole: [[UInt8]], hasFailed: Bool) {
             var splitter = FrameSplitter()

@@ -2,12 +2,11 @@ import Model
 
 @testable import Raft
 
-/// Everything in `Raft` that is made from bytes.
+/// The byte decoders in `Raft`.
 enum RaftDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder(RaftEntry.self),
-        // Older versions have not written where the node ceased to vote.
+        // Older versions did not record where in the log the node stopped voting.
         ByteDecoder(RaftHardState.self, .settled),
         ByteDecoder(RaftMembers.self),
         ByteDecoder(RaftMessage.self),

@@ -4,12 +4,11 @@ import Model
 @testable import Runner
 @testable import Stores
 
-/// Everything in `Runner` that is made from bytes or text which others wrote.
+/// The decoders of untrusted bytes and text in `Runner`.
 ///
-/// Some of it is read from files only: those are made in a folder of their own, below `TMPDIR` or in
-/// memory, and go with it.
+/// Some read only from files, which are created in a temporary folder, below `TMPDIR` or in memory,
+/// and removed with it.
 enum RunnerDecoders {
-    /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
         ByteDecoder("Runner.CDISpec", .unwritten) { bytes in
             _ = try CDISpec(text: String(decoding: bytes, as: UTF8.self))
@@ -59,7 +58,7 @@ enum RunnerDecoders {
             return []
         },
         ByteDecoder("Runner.UserLookup", .unwritten) { bytes in
-            // The same text for both files, and its first line for the user.
+            // Use the text as both passwd and group, and its first line as the user name.
             let text = String(decoding: bytes, as: UTF8.self)
             let wanted = text.prefix { $0 != "\n" }.prefix(64)
             _ = try UserLookup(passwd: text, group: text).find(String(wanted))
@@ -84,7 +83,7 @@ enum RunnerDecoders {
         let reader = LogReader(directory: folder.path)
         for start in starts {
             var chunk = reader.read(from: start)
-            // Whatever is in it, each reading leads further, or to the end.
+            // Whatever the log contains, each read must advance or reach the end.
             while !chunk.entries.isEmpty {
                 let next = reader.read(from: .at(chunk.next))
                 precondition(next.next >= chunk.next, "a log's reader went back")
@@ -96,8 +95,8 @@ enum RunnerDecoders {
 
     // MARK: Archives
 
-    /// The archive with the checksums that its headers should have: else nearly no damage would get
-    /// any further than them.
+    /// Fixes the archive's header checksums; otherwise almost every mutation would be rejected by
+    /// them.
     private static func sealed(_ bytes: [UInt8]) -> [UInt8] {
         var bytes = bytes
         for begin in stride(from: 0, to: bytes.count - 511, by: 512)
@@ -126,7 +125,7 @@ enum RunnerDecoders {
         var limits = ImageLimits()
         limits.unpackedSizeBytesMax = 1 << 20
         var unpacker = try LayerUnpacker(root: "\(folder.path)/root", limits: limits)
-        // What is above the lowest layer may also take away.
+        // Apply the layer twice, since an upper layer can also delete files.
         for _ in 0..<2 {
             var tar = TarReader(try stream(of: bytes, in: folder), needsEnd: false)
             try unpacker.apply(&tar)
@@ -136,7 +135,7 @@ enum RunnerDecoders {
     }
 }
 
-/// A directory that goes with its last holder.
+/// A directory that is removed when the object is deallocated.
 private final class ScratchFolder {
     let path: String
 
