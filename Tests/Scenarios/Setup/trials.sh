@@ -15,7 +15,7 @@ skips_bad_hosts() {
     prints '' daemons gpu1 gpu2
     power_on gpu3
     on gpu2 mount -t tmpfs -o size=20M full /opt
-    # Only what the host says is old.
+    # Fake an old glibc by replacing only the version that the host reports.
     install <(printf '#!/bin/sh\necho glibc 2.31\n') "$lab/gpu3/usr/local/bin/getconf"
     says 1 'root@gpu1 +up' cluster up "${roots[@]}"
     said_times 2 'FAILED root@gpu2: the disk /opt is full|FAILED root@gpu3: its system is too old'
@@ -23,7 +23,7 @@ skips_bad_hosts() {
     rm "$lab/gpu3/usr/local/bin/getconf"
 }
 
-founds_no_second() {
+bootstraps_no_second() {
     power_off gpu1
     says 1 'root@gpu1 of your saved cluster cannot be asked' cluster up root@gpu2
     power_on gpu1
@@ -128,7 +128,7 @@ names_confusions() {
 
 case_faults() {
     check "hosts that are down, full or too old are named" skips_bad_hosts
-    check "an outage makes no second cluster, and the next run completes" founds_no_second
+    check "an outage makes no second cluster, and the next run completes" bootstraps_no_second
     check "a host that is down does not stop the others" goes_on_without_one
     check "an unhealthy host ends the rollout, and gets its options back" rolls_back_unhealthy
     check "a host leaves and returns" leaves_and_returns
@@ -159,7 +159,7 @@ kill_at() {
     [ "$2" != all ] || wait "${killers[@]}"
 }
 
-completes_founding() {
+completes_bootstrap() {
     kill_at "$1" "$2" up "${roots[@]}"
     cluster up "${roots[@]}"
     has_members 3
@@ -182,7 +182,7 @@ completes_upgrade() {
         done
     done
     tasks_ran_once
-    # The tasks' build, and the node's.
+    # Two builds remain: the one that the tasks use, and the node's current one.
     prints 2 on gpu1 sh -c 'ls /opt/magpie/builds | wc -l'
     deletes_all
 }
@@ -190,7 +190,7 @@ completes_upgrade() {
 case_kills() {
     local step
     for step in copying:client 'starting a new:'{client,all} joining:{client,all}; do
-        check "killed at '${step%:*}' (${step#*:}), the next run completes" completes_founding "${step%:*}" "${step#*:}"
+        check "killed at '${step%:*}' (${step#*:}), the next run completes" completes_bootstrap "${step%:*}" "${step#*:}"
     done
     check "killed at each restart of an upgrade, no task runs twice" completes_upgrade
 }
@@ -256,7 +256,7 @@ returns_after_reboot() {
     deletes_all
 }
 
-# Without polkit, only root can do that.
+# Without polkit, only root can enable lingering.
 asks_for_linger() {
     local host
     says 0 "all hosts: .*loginctl enable-linger lab" cluster up "${three[@]}"

@@ -40,14 +40,14 @@ processes() {
 
 daemons() { processes '/daemon (start|join)' "$@"; }
 
-# has_members COUNT: the cluster has never had other nodes than so many, and they are alive.
+# has_members COUNT: the member list has exactly COUNT nodes, all alive.
 has_members() {
     client nodes -o json | jq --exit-status "length == $1 and all(.state == \"alive\")"
 }
 
 node_ids() { client nodes -o json | jq -c 'map(.id) | sort'; }
 
-# Everything of Magpie's on the hosts.
+# Lists everything that Magpie has left on the hosts.
 traces() {
     find "$lab"/gpu?/{etc,opt,var,root,home} "$lab/laptop/home/me/.config/magpie/nodes" \
         \( -name '*magpie*' -o -name nodes \) -prune -print 2>/dev/null || true
@@ -121,7 +121,7 @@ refuses_bad_file() {
     prints '' traces
 }
 
-founds_as_root() {
+bootstraps_as_root() {
     laptop tee cluster.toml <<'END'
 hosts = ["ops@gpu1", "root@gpu2", "pat@gpu3"]
 [options]
@@ -176,7 +176,7 @@ deletes_but_volumes() {
 
 case_root() {
     check "a bad file, host name or host key touches no host" refuses_bad_file
-    check "up makes a cluster of three, as root and through sudo" founds_as_root
+    check "up makes a cluster of three, as root and through sudo" bootstraps_as_root
     check "--here runs a project from the laptop" runs_project
     check "a second run changes nothing" changes_nothing -f cluster.toml
     check "a remedy works as it is printed, whatever the login and the name" follows_remedies
@@ -186,7 +186,7 @@ case_root() {
 
 # ---- rootless ------------------------------------------------------------------------------------
 
-founds_rootless() {
+bootstraps_rootless() {
     says 0 'limits are not enforced' cluster up "${three[@]}"
     said_times 3 ' up .* rootless '
     said_times 1 copying
@@ -226,7 +226,7 @@ spares_other_hosts() {
 }
 
 case_rootless() {
-    check "up makes a rootless cluster of three with one home folder" founds_rootless
+    check "up makes a rootless cluster of three with one home folder" bootstraps_rootless
     check "--here runs a project on it" runs_project
     check "the tutorial works as printed" follows_tutorial
     check "an executor needs no option there" calls_python
