@@ -12,7 +12,7 @@ package struct LimitAudit {
     /// The resources of the queued tasks with a pending claim request, by submitter.
     package let asked: [String: Resources]
 
-    /// The limits as bytes: equal on nodes that know the same.
+    /// The encoded limits, for comparing nodes.
     package var bytes: [UInt8] { limits.rows.flatMap(\.encoded) }
     /// Whether anybody has a limit.
     package var isInForce: Bool { limits.isInForce }
@@ -40,7 +40,7 @@ package struct LimitAudit {
         limits.limit(kind, of: submitter)
     }
 
-    /// How many single tasks of a submitter are neither preemptible, canceled nor over.
+    /// How many of a submitter's plain tasks are unfinished, and not preemptible or canceled.
     package func unfinishedCount(of submitter: String?) -> Int {
         table.records.count {
             $0.isListed && !$0.state.isTerminal && !$0.isCancelRequested && $0.kind.runs

@@ -30,7 +30,7 @@ extension Node {
     /// The voter sets that each need a majority, as far as this node knows.
     package var lockVoterSets: [[NodeID]] { lock.voterSets }
 
-    /// The table as bytes: equal on nodes that know the same.
+    /// The encoded task table, for comparing nodes.
     package func tableBytes() -> [UInt8] { table.canonicalBytes() }
 
     /// The encoded fields of a task's record that this version does not know.
@@ -61,7 +61,7 @@ extension Node {
 }
 
 extension TaskTable {
-    /// Records and collected submission dots as bytes: equal on replicas that know the same.
+    /// The encoded records and collected submission dots, for comparing replicas.
     package func canonicalBytes() -> [UInt8] {
         var writer = ByteWriter()
         for record in records { writer.blob(TaskDelta(record).contentBytes) }

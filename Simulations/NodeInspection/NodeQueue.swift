@@ -89,7 +89,7 @@ extension TableReplica {
 }
 
 extension SystemFiles {
-    /// How many checks wait, and how many may.
+    /// The queue of pending system file checks, with its bound.
     package var queue: NodeQueue {
         NodeQueue("checks of system files", due.count, max: dueMax)
     }

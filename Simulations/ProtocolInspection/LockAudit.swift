@@ -58,7 +58,7 @@ package struct LockAudit {
                 switch operation {
                 case .close(let task, _, _, _): tasks.append(task)
                 case .drop(let claim, _): tasks.append(claim.task)
-                // The end of a session closes its last attempts as lost.
+                // Ending a session can close any of its tasks as lost.
                 case .openSession, .expireSession, .forget, .endRecovery, .changeRing: return nil
                 default: continue
                 }

@@ -28,7 +28,7 @@ extension RaftEngine {
         package var index: UInt64
         /// The term of the leader that made it.
         package var term: UInt64
-        /// A fingerprint of its encoding: equal contents have equal ones.
+        /// A hash of the entry's encoding.
         package var print: UInt64
     }
 

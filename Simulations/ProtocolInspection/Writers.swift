@@ -11,7 +11,7 @@ extension LocalMinute {
 }
 
 extension ChunkLog {
-    /// The line in which `magpie-chunk` would write some records.
+    /// Encodes records as one log line, as `magpie-chunk` does.
     package static func frame(_ records: [UInt8]) -> [UInt8] { ChunkLogLines.line(of: records) }
 }
 

@@ -17,7 +17,7 @@ package protocol AdminSettings {
 /// The actions that operator requests and lifecycle changes ask `Node` to perform.
 package enum Action: TargetAction {
     case common(CommonAction)
-    /// Write rows to disk, and tell their owner, if any, the result.
+    /// Write rows to disk, and report the result to their owner, if any.
     case persist([DurableWrite], for: AdminWrite?)
     case timer(AdminTimer, due: Instant)
     case table(TableEvent)

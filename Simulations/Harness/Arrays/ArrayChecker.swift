@@ -12,7 +12,7 @@ struct ArrayChecker {
     var withUnknownParent: Set<RequestID> = []
     /// For each bulk cancel, the matching tasks that were open on its node when it arrived.
     var bulkTargets: [RequestID: [TaskID]] = [:]
-    /// The chunks that a node saw closed while one of their attempts might have left a folder.
+    /// Chunks that were closed while a node might still keep an attempt's work folder.
     var withFolderRows: Set<TaskID> = []
     private(set) var ledgers: [TaskID: ArrayLedger] = [:]
     private var names: [TaskID: PartNames] = [:]

@@ -27,7 +27,7 @@ package struct ArrayLedger: Sendable {
 
     // MARK: Queries
 
-    /// The ledger without the cancels of single members that came too late for the array's close.
+    /// The ledger without the member cancels that were committed too late to affect the array.
     ///
     /// All other closes still count, so an array close that ignores one is detected.
     package func settled(by cancels: FinalCancels?) -> ArrayLedger {
@@ -103,7 +103,7 @@ package struct ArrayLedger: Sendable {
         }
     }
 
-    /// Whether every open chunk is outside the window, so that not even a stale node can start one.
+    /// Whether all open chunks are beyond the `parallelMax` window, so no node can start one.
     package var isSealed: Bool {
         let firstOpen = (0..<spec.chunkCount).first { closes[$0] == nil }
         return firstOpen.map { !isInWindow($0) } ?? true

@@ -36,7 +36,7 @@ struct ArrayWorkload {
 
     /// Draws the array settings that the scenario leaves open.
     mutating func draw(for scenario: Scenario, hasOlderNodes: Bool) {
-        // With older nodes, most submissions wait until the faults are over.
+        // Use fewer with older nodes, which delay most such submissions until the faults end.
         share = scenario.arrayShare ?? (hasOlderNodes ? 0.1 : pick([0.2, 0.35, 0.5]))
         guard share > 0 else { return }
         let drawn = (random.happens(0.08), random.happens(0.12), random.happens(0.05))
@@ -82,7 +82,7 @@ struct ArrayWorkload {
         let rounds = (array.chunkCount + width - 1) / width
         if spec.restart == .always { spec.restart = .onFailure(restartsMax: 1) }
         if size == .ordinary, random.happens(0.3) { array.failuresMax = 1 + random.index(below: 4) }
-        // A huge array must not wait for a node, because it has to stop.
+        // A huge array must be able to end, so its chunks never wait for a lost node.
         if size == .huge { spec.onPartition = .rerun }
         spec.array = array
         guard rounds > 2 || random.happens(0.8) else { return }

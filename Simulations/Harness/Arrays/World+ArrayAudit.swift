@@ -44,7 +44,7 @@ extension World {
 
     // MARK: Views
 
-    /// Checks that a node's member counts add up, and never exceed the ends in the lock.
+    /// Checks that a node's member counts add up, and do not exceed those in the lock's closes.
     ///
     /// Until a failed chunk's result has arrived, the node counts all its members as failed.
     private func progressProblem(
@@ -97,7 +97,7 @@ extension World {
 
     // MARK: Bounds
 
-    /// Whether a member has resumed from a checkpoint, and only its row names an earlier attempt's files.
+    /// Whether a chunk's row must stay: it has a checkpoint and an earlier attempt's files.
     private func keepsEarlierFiles(_ chunk: TaskID) -> Bool {
         machines.contains { machine in
             guard machine.disk[.task, chunk.value.bytes] != nil, let row = machine.node?.task(chunk)
@@ -107,7 +107,7 @@ extension World {
         }
     }
 
-    /// Notes a closed chunk with an attempt that stored no files, whose node may keep the folder.
+    /// Notes a closed chunk whose work folder a node may keep, because it was never stored.
     ///
     /// The chunk's row then stays even if the files are stored later: nothing else refers to them.
     func noteFolderRow(of chunk: TaskID, on machine: Machine) {

@@ -59,7 +59,7 @@ extension World {
         }
     }
 
-    /// Checks that a chunk's close is valid and in the window; a stop costs `parallelMax` closes.
+    /// Checks a chunk's close; it must be in the window, which bounds the cost of a stop.
     private func checkClose(_ close: CommittedClose, of chunk: ChunkID, _ job: Job) {
         guard let ledger = arrayChecker.ledgers[job.id] else { return }
         let outcome = close.outcome
@@ -134,7 +134,7 @@ extension World {
         }
     }
 
-    /// A chunk starts only in the window of an array that has not ended.
+    /// Checks that a chunk starts only within the `parallelMax` window of an open array.
     func checkChunkStart(_ id: ContainerID, on machine: Machine) {
         guard let chunk = arrayChecker.chunk(of: id.task),
             let ledger = arrayChecker.ledgers[chunk.array]

@@ -101,7 +101,7 @@ extension World {
         arrayChecker.withUnknownParent.insert(request)
     }
 
-    /// No dependent is accepted by a node that does not know its parents.
+    /// Checks that a node refuses a dependent whose parents it does not know.
     func checkParentsKnown(_ request: RequestID, _ reply: NodeReply, by machine: Machine) {
         guard arrayChecker.withUnknownParent.remove(request) != nil else { return }
         guard case .submitted(let task, _) = reply else { return count(.refusedForUnknownParent) }

@@ -40,7 +40,7 @@ extension World {
         }
     }
 
-    /// The parents' output trees and marks that a job imports; parents without outputs are skipped.
+    /// The parents' outputs that a job imports; parents without outputs are skipped.
     func imports(of job: Job) -> [ImportedFiles] {
         job.spec.dependencies.compactMap { dependency in
             guard let path = dependency.upload else { return nil }
@@ -156,7 +156,7 @@ extension World {
 }
 
 extension ImportedFiles {
-    /// A copy of the import that keeps only its parts' trees and marks.
+    /// A copy of the import in which each part has only `tree` and `marks`.
     fileprivate var treesOnly: ImportedFiles {
         let parts = parts.map { OutputPart(tree: $0.tree, marks: $0.marks) }
         return ImportedFiles(parent: parent, parts: parts, path: path)

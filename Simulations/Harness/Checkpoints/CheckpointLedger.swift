@@ -34,7 +34,7 @@ struct CheckpointLedger {
     var rounds: [[BlobDigest?]: Int] = [:]
     /// When each claim on a task with checkpoints was granted.
     var grants: [ContainerID: Int64] = [:]
-    /// The first grant of each task since its program last started.
+    /// When each task was first granted since its program last started.
     var waitingSince: [TaskID: Int64] = [:]
     var stored: [BlobDigest: Int64] = [:]
     private var entries: [TaskID: [Entry]] = [:]

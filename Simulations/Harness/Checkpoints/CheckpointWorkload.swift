@@ -7,7 +7,7 @@ struct CheckpointWorkload {
     private var taskShare = 0.0
     var random: SeededGenerator
     private(set) var isOn = false
-    /// The machine that misses task-table messages for a while, so a release can arrive first.
+    /// A machine that gets no table updates for a while, so it sees a claim's release first.
     private var deaf: (machine: Int, until: Int64)?
 
     init(seed: UInt64) {

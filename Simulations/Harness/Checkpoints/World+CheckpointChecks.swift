@@ -65,7 +65,7 @@ extension World {
         }
     }
 
-    /// Whether the node may not know of the checkpoint: the lock does not count preempted attempts.
+    /// Whether the node can miss this checkpoint, as the lock does not count preempted attempts.
     private func isBeyondKnowing(
         _ entry: CheckpointLedger.Entry, _ status: TaskStatus, on machine: Machine
     ) -> Bool {
@@ -73,7 +73,7 @@ extension World {
             && !status.attempts.contains { $0.token == entry.checkpoint.token }
     }
 
-    /// A task gets the checkpoint of a parent that did not complete.
+    /// Checks that a container imports the checkpoint of a parent that did not complete.
     func checkImportedCheckpoints(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         for imported in spec.files?.imports ?? [] {
             if let tree = imported.checkpoint?.tree {
@@ -134,7 +134,7 @@ extension World {
         return waited * VirtualClock.rateMax >= blobTiming.storeWait
     }
 
-    /// A recorded checkpoint is whole, and a periodic one is on two disks unless its node is alone.
+    /// Checks that a checkpoint is whole, and a periodic one on two disks if its node has peers.
     private func checkRecord(_ checkpoint: Checkpoint, of task: TaskID, on machine: Machine) {
         if case .checkpoint(_, _, isWhole: false)? = files.library.source(
             of: checkpoint.tree.digest)

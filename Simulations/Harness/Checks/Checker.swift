@@ -17,7 +17,7 @@ package struct Checker: Sendable {
     private var exitCodes: [TaskID: Set<Int32>] = [:]
     /// Exit codes of programs stopped by their timeout.
     private var timedOutCodes: [TaskID: Set<Int32>] = [:]
-    /// The tasks with an attempt that was stopped to make room for a reservation.
+    /// The tasks with an attempt that was killed to free memory that another task reserved.
     private var displaced: Set<TaskID> = []
     /// The attempts that were preempted, and so count towards no limit.
     private var uncounted: Set<ContainerID> = []
@@ -250,7 +250,7 @@ package struct Checker: Sendable {
         guard let code = status.exit?.code else { return false }
         if Behaviour(of: status.spec).startFailure?.code == code { return true }
         if timedOutCodes[status.id]?.contains(code) == true { return true }
-        // Being displaced fails only a task that may not restart.
+        // An attempt that was killed to free memory fails its task only if no restart is left.
         let mayBeLast = status.spec.restart == .never || status.spec.attemptsMax != nil
         if code == 137, mayBeLast, displaced.contains(status.id) { return true }
         return exitCodes[status.id]?.contains(code) == true

@@ -21,7 +21,7 @@ package struct OutputChecker: Sendable {
     /// How long a node waits at least for its outputs to be stored, in nanoseconds.
     private let storeWait: Int64
     private var attempts: [ContainerID: Attempt] = [:]
-    /// The newest claim on each task, and the attempt whose end it would close.
+    /// The newest claim on each task, and the attempt whose result it would close the task with.
     private var claims: [TaskID: (token: FencingToken, closes: FencingToken?)] = [:]
     private var confirmed: [TaskID: AttemptOutputs] = [:]
 
@@ -57,7 +57,7 @@ package struct OutputChecker: Sendable {
 
     /// Records the blob store's reply.
     ///
-    /// With `mayDropMarks`, an older member may prevent recording `marks`.
+    /// `mayDropMarks` also accepts the outputs without `marks`, which older nodes do not support.
     package mutating func stored(
         _ outputs: AttemptOutputs, of id: ContainerID, at time: Int64, mayDropMarks: Bool = false
     ) {
@@ -172,7 +172,7 @@ package struct OutputChecker: Sendable {
 }
 
 extension AttemptOutputs {
-    /// The outputs in the task's close; empty if taken from a row.
+    /// The outputs that the lock committed; empty if these come from an attempt's row.
     var committed: AttemptOutputs { isFromRow ? AttemptOutputs() : self }
 }
 

@@ -34,7 +34,7 @@ struct TreeChecker {
 
     mutating func noteCreation(of id: ContainerID) { created.insert(id) }
 
-    /// Records a failed attempt; returns whether it is `owner`'s first without a container.
+    /// Records a failed attempt; returns whether it is `owner`'s first failure for lack of inputs.
     mutating func isNewFailureWithoutInputs(_ id: ContainerID, of owner: TaskID) -> Bool {
         !created.contains(id) && withoutInputs.insert(owner).inserted
     }

@@ -21,7 +21,7 @@ struct MachineWorkload {
     }
 
     var random: SeededGenerator
-    /// The array whose members fail at once on the first machine, and on the first GPU of any.
+    /// The array whose members fail at once on the first machine, and on any machine's first GPU.
     var sweep: TaskID?
     private var daemons: [Int: Daemon] = [:]
 
@@ -41,7 +41,7 @@ struct MachineWorkload {
 }
 
 extension World {
-    /// Plans `sweep`, an array that fails everywhere but must end, and tasks with a volume.
+    /// Plans the `sweep` array, a second array that fails everywhere, and tasks with a volume.
     func planMachineWork() {
         guard scenario.hasBadMachines else { return }
         for number in 0..<10 {
@@ -139,7 +139,7 @@ extension World {
             }
     }
 
-    /// Checks that a node leaves an array that keeps failing on it to a node where it runs.
+    /// Checks that a node stops claiming an array that keeps failing there but runs elsewhere.
     func checkBackoff(at id: ContainerID, on machine: Machine) {
         guard scenario.hasBadMachines else { return }
         lab[machine].busySinceGrant[id] = lab[machine].busy

@@ -91,7 +91,7 @@ extension World {
         checker.fail("\(machine.name) was drained of \(id), which may not run again", at: now)
     }
 
-    /// Only a forced drain stops a task whose checkpoint is known not to reach two disks.
+    /// Checks that only a forced drain stops a task whose checkpoint cannot be stored or copied.
     private func checkSaved(_ id: ContainerID, on machine: Machine) {
         // Only attempt 1 is checked: a later attempt's warning may concern an earlier one.
         guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,

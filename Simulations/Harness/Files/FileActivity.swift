@@ -42,7 +42,7 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case softwareRun
     /// A node was told that it lacks a system file.
     case systemFileMissed
-    /// A task first went to a node without its data, and that node's delay was checked.
+    /// A node without a task's data won its first claim, and its data delay was checked.
     case dataAwaited
     /// A periodic checkpoint was recorded, and its copies were counted.
     case checkpointRecorded

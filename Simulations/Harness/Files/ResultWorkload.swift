@@ -12,7 +12,7 @@ struct ResultWorkload {
     var released: Set<TaskID> = []
     /// The trees of which a copy was damaged.
     var damaged: Set<BlobDigest> = []
-    /// The dropped results that were marked as removed, and whether the node's disk was full.
+    /// The dropped results that their tasks show as removed; `true` if the disk was full.
     var told: [BlobDigest: Bool] = [:]
     /// The results in `told` whose last copy was dropped.
     var gone: [BlobDigest] = []

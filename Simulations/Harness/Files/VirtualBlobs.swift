@@ -22,7 +22,7 @@ package struct VirtualBlobs: Sendable {
     /// Makes an empty store.
     package init() {}
 
-    /// Stores a tree, or stores it again under a new serial.
+    /// Stores a tree; one that is already stored gets a new serial number.
     package mutating func add(_ tree: FileTree, at now: Int64) -> StoredTree {
         lastSerial += 1
         let stored = StoredTree(digest: tree.digest, diskBytes: tree.sizeBytes, serial: lastSerial)

@@ -20,7 +20,7 @@ extension World {
         checkAnswers()
         guard files.awaitsCleanup else { return }
         var keptTime = isCollecting ? clients.shortestKeeping : .zero
-        // A task collected during a long grace period starts a second grace period for its trees.
+        // A task collected during its trees' grace period starts that period again.
         if blobTiming.unnamedGrace >= clients.retention { keptTime = clients.retention }
         demand(
             within: keptTime * (1 + ResultWorkload.retentionFactor) + blobTiming.unnamedGrace

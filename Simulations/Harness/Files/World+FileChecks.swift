@@ -64,7 +64,7 @@ extension World {
         job.uploads.map(\.digest) + imports(of: job).flatMap(\.trees)
     }
 
-    /// Outputs are stored after the program has ended, and before its folder is removed.
+    /// Checks that outputs are stored after the program ends, and before its folder is removed.
     ///
     /// A log alone needs only the container, since it is not in the writable layer.
     func checkStoring(of id: ContainerID, hasFiles: Bool, on machine: Machine) {
@@ -145,7 +145,7 @@ extension World {
 
     // MARK: Collection
 
-    /// Checks that a node drops a tree that its table needs only for space, and in eviction order.
+    /// Checks that a node drops still-needed trees only to free space, and in eviction order.
     func checkDrop(of trees: [BlobDigest], by machine: Machine) {
         checkRemovals(among: trees, by: machine)
         for tree in trees {

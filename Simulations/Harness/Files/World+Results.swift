@@ -66,7 +66,7 @@ extension World {
         checker.fail("\(machine.name) dropped the result of task \(run.id) as outdated", at: now)
     }
 
-    /// Checks that dropping the last copy of an unfetched result is recorded in its task.
+    /// Checks that when an unfetched result's last copy is dropped, its task records the loss.
     func checkLastCopy(of tree: BlobDigest, droppedBy machine: Machine, since arrival: Int64) {
         guard machine !== duplicateNode, let (task, job) = awaitedOwner(of: tree, on: machine)
         else {

@@ -96,7 +96,7 @@ extension World {
         }
     }
 
-    /// Checks that a node's usage count excludes ended tasks, which would block others for ever.
+    /// Checks a node's usage totals against a recount; an ended task could block others for ever.
     func checkLimitCounts(of machine: Machine) {
         guard limits.isOn, let audit = machine.node?.limitAudit, audit.isInForce,
             audit.counted != audit.held

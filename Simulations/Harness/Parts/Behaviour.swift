@@ -27,7 +27,7 @@ package struct Behaviour: Hashable, Sendable {
     /// Why the program fails to start, if it does.
     package var startFailure: ContainerFailure?
 
-    /// Members fail whose index is a multiple of this; none do for 0.
+    /// A member fails if its index is a multiple of this; 0 means that none fails.
     private(set) var failureInterval: UInt32 = 0
     /// The members of the task's chunk; empty for a plain task.
     private let members: MemberIndices

@@ -2,7 +2,7 @@
 ///
 /// A 4-ary heap of 16-byte keys; the events themselves are never moved.
 package struct EventQueue<Event> {
-    /// Orders by time, then by the count of insertions, which fills the upper bits of `place`.
+    /// A heap key: the time, then the insertion count in the upper bits of `place`.
     private struct Key {
         var time: Int64
         var place: UInt64

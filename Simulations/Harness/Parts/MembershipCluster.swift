@@ -18,7 +18,7 @@ package final class MembershipCluster {
         case wake(Int)
     }
 
-    /// Virtual time; starts above zero, which some parts of a node treat as "never".
+    /// Virtual time; starts above zero, since some parts of a node treat zero as "never".
     package private(set) var now = Instant(nanoseconds: 5_000_000_000)
     /// When a packet that is sent now arrives.
     package var arrival: (Instant) -> Instant = { $0 + .microseconds(200) }

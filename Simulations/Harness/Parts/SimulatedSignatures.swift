@@ -21,7 +21,7 @@ package final class SimulatedSignatures: SignatureScheme {
             Digest.of(message, basis: Digest.of(secret, basis: 2)), to: Signature.sizeBytes)
     }
 
-    /// Tells whether the digest fits message and key.
+    /// Whether the digest matches the message and key.
     package func verify(
         _ signature: ArraySlice<UInt8>, of message: [UInt8], by key: PublicKey
     ) -> Bool {

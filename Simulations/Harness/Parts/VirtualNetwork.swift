@@ -172,7 +172,7 @@ package struct VirtualNetwork {
         return stream.frames.count
     }
 
-    /// Resets a dead daemon's streams; their frames may still arrive, among its next instance's.
+    /// Resets a dead daemon's streams; frames in flight may still arrive, even after its restart.
     ///
     /// - Returns: The frames that were in flight, by link and in order.
     package mutating func abandonStreams(from sender: Int) -> [(link: Int, frames: [Packet])] {

@@ -57,7 +57,7 @@ package struct OutageStudy: Sendable {
     /// Makes a study with the usual rates.
     package init() {}
 
-    /// Runs jobs of this length; with one seed, every policy meets the same events at first.
+    /// Simulates jobs of this length; equal seeds give all policies the same initial events.
     package func run(length: Double, under policy: Policy, seed: UInt64) -> Result {
         var seeds = SeededGenerator(seed: seed)
         var (lost, times) = (0.0, [Double]())
@@ -99,7 +99,7 @@ package struct OutageStudy: Sendable {
         return (event, Distribution.lognormal(mean: mean, sigma: Self.sigma).draw(using: &random))
     }
 
-    /// An event's delay to the job, the time its core is held idle, and whether it starts over.
+    /// How long an event delays a job and idles its core, and whether the job must start over.
     private func cost(
         of event: Event, lasting span: Double, atStake work: Double, under policy: Policy
     )
@@ -122,7 +122,7 @@ package struct OutageStudy: Sendable {
         case .outage where policy == .rerun: return (span, 0, true)
         case .outage: return (paused, paused, false)
         case .cut where paused <= patience: return (paused, paused, false)
-        // A frozen container holds its room, but its node could start nothing else either.
+        // Count only the patience as idle: a cut-off node cannot start other work anyway.
         case .cut: return (lease + patience, patience, true)
         }
     }

@@ -63,7 +63,7 @@ extension World {
         checker.fail("\(machine.name) gave up \(id), which was not dropped", at: now)
     }
 
-    /// Whether a drop is useless: the leader sees all other nodes full, with nothing to preempt.
+    /// Whether dropping a claim is useless, because no other node has room to rerun the task.
     private func isInVain(dropping id: ContainerID, of holder: Machine, on leader: Machine) -> Bool
     {
         guard let node = leader.node, let job = job(owning: id.task), !job.isCancelRequested,

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Simulates each machine's second guard, which freezes pausable containers just before its timer.
+/// Simulates the pause guard, which freezes pausable containers just before its timer fires.
 extension World {
     /// Causes an outage if one is due, since other incidents seldom outlast a lease.
     func causeOutage() {

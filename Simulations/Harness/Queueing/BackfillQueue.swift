@@ -159,7 +159,7 @@ package struct BackfillQueue: ReferenceScheduler {
         return true
     }
 
-    /// The latest time by which a worker has room for a demand; `nil` if the worker is too small.
+    /// Reserves a worker for when timeouts will have freed enough room; `nil` if it is too small.
     ///
     /// Tasks without a timeout are assumed to end oldest first, so one that starts in spare room
     /// never delays the reservation. Tasks that end by `time` also count as spare room.

@@ -85,7 +85,7 @@ package struct CentralQueue: ReferenceScheduler {
         workers?[worker] = place
     }
 
-    /// The best worker with room; `nil` at once if a task that needs no more is already waiting.
+    /// The best worker with room; `nil` without a search if a task no larger is still waiting.
     private func best(for job: Int, in system: QueueingSystem) -> Int? {
         let demand = system.demand(of: job)
         guard let workers, !lines.contains(where: { $0.demand.fits(within: demand) }) else {

@@ -34,7 +34,7 @@ package final class QueueingSystem {
     private enum Event {
         case arrival
         case message(Message)
-        /// For ranks that end together, only the last has `isTold` and notifies the scheduler.
+        /// A task ends; `isTold` notifies the scheduler, and is set only on its last rank.
         case ended(job: Int, worker: Int, span: Int, isTold: Bool)
     }
 

@@ -32,7 +32,7 @@ extension World {
 
     /// Records how long a node must delay claiming a new task, given the data that it lacks.
     ///
-    /// Only for tasks that are claimable from that moment until they are claimed.
+    /// Tasks with other reasons to wait, such as dependencies or a start time, are skipped.
     func noteSight(of task: TaskID, on machine: Machine) {
         let sight = SoftwareWorkload.Sight(
             task: task, machine: machine.index, instance: machine.instance)

@@ -184,7 +184,7 @@ struct LockCluster {
         seats[node].wishes.append(wish)
     }
 
-    /// Reports collected tasks to every node that has the log; those inform the rest.
+    /// Reports collected tasks to each node that has the lock's log; they inform the other nodes.
     mutating func collected(_ births: [BirthDot], at time: Int64) {
         for node in members.indices where seats[node].use({ $0.appliedIndex > 0 }) {
             ask(.collected(births), by: node, at: time)

@@ -34,7 +34,7 @@ struct OpenTasks {
 
     /// Counts a claim, and returns whether it is time to `prune`.
     ///
-    /// Each scan skips the claimed tasks, and pruning reads all: the square root balances both.
+    /// Pruning n tasks every √n claims balances its cost against that of skipping claimed tasks.
     mutating func countClaim() -> Bool {
         claimsSincePruning += 1
         return claimsSincePruning >= OpenTasks.pruningClaimsMin

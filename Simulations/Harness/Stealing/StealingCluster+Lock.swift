@@ -112,7 +112,7 @@ extension StealingCluster {
 
     // MARK: Ends
 
-    /// The program has ended: the node looks for another task, and tells the lock.
+    /// Handles a program's end: the node looks for another task, and closes this one.
     mutating func ended(_ number: Int) {
         guard let node = news[number].holder, let started = run.tasks[number].started else {
             return
@@ -127,7 +127,7 @@ extension StealingCluster {
         // This model has no machine usage reports.
         nodes[node].stealer.release(run.tasks[number].demand, reservedAfter: 0)
         steal(node)
-        // A node stores the log before it closes the task, so its next claim goes first.
+        // Ask for the next claim before the close, as a real node stores the log before closing.
         lock.ask(
             .close(id(of: number), news[number].token, StealingCluster.success), by: node, at: now)
     }

@@ -17,7 +17,7 @@ extension StealingCluster {
             news[number].turn = Int32(place + 1)
             let position = place - Int(task.start)
             let node = ring[position >= 0 ? position : position + ring.count]
-            // A full node, or one awaiting a reply, rescans all tasks when that changes.
+            // Skip a node that is full or awaits a reply: it rescans all tasks afterwards.
             guard mayAsk[node], nodes[node].hasRoom(for: run.tasks[number].demand) else { continue }
             let heard = hearing(of: number, by: node)
             if heard > now {
@@ -63,7 +63,7 @@ extension StealingCluster {
         return since + wait.nanoseconds
     }
 
-    /// The oldest task of each user whose tasks are overdue, and all too large for a node's room.
+    /// For each user whose tasks are all too large for a node's room, the oldest if it is overdue.
     ///
     /// With such a task in its queue, a node waits only for its rank delay.
     private mutating func blocked(on node: Int) -> [Int] {
@@ -99,7 +99,7 @@ extension StealingCluster {
         steal(node)
     }
 
-    /// Eager mode: runs the pass that the node's last pass scheduled.
+    /// In `isEager` mode, runs a node's scheduled steal pass.
     mutating func wake(_ node: Int) {
         guard nodes[node].wakeAt <= now else { return }
         nodes[node].wakeAt = .max
@@ -137,7 +137,7 @@ extension StealingCluster {
         if !chosen.isEmpty { acquire(chosen, for: node) }
     }
 
-    /// If a node would request a task now, offers it the known tasks that fit, and returns them.
+    /// Offers the open tasks to a node's stealer if it would claim one now; returns those offered.
     private mutating func offerOpen(to node: Int, afterChange: Bool) -> [Int] {
         stalled.remove(Int32(node))
         guard nodes[node].mayAsk(for: leastDemand) else { return [] }
@@ -175,7 +175,7 @@ extension StealingCluster {
         return offered
     }
 
-    /// Whether a node may ask for a task before its turn, in place of another user's overdue task.
+    /// Whether a node may claim a task early when another user's overdue task does not fit.
     private var mayGoEarly: Bool { open.count > 1 }
 
     /// A user's oldest open tasks that a node knows of, in the order it learned of them.

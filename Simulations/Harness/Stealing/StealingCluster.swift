@@ -269,7 +269,7 @@ struct TaskNews {
     var start: Int32
     /// The task's sequence number at its origin node.
     var sequence: Int32
-    /// The first candidate, which the origin notifies directly, and that delay in nanoseconds.
+    /// The first-ranked node, which the origin notifies directly after `firstDelay` nanoseconds.
     var first: Int32
     var firstDelay: Int64
     /// The rank of the next candidate to check.

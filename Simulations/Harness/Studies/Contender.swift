@@ -70,7 +70,7 @@ package struct Contender: Sendable, StudyValue {
         "central, centralDRF, centralEASY, centralData, lateBinding, batchSampling, "
         + "perTaskSampling, randomPlacement"
 
-    /// The unparsed arguments, and those parsed so far.
+    /// A scheduler's arguments: those still to parse, and those parsed.
     private struct Arguments {
         var call: CallText
         var taken: [(name: String, value: String, usual: String)] = []

@@ -61,9 +61,9 @@ package struct FairnessStudy: Sendable {
     package var incidents: [StudyIncident] = []
     /// How long nodes keep ended tasks in memory.
     package var retention: Duration = .seconds(3_600)
-    /// How many times rarer probes, lease renewals, repairs and housekeeping are than on a real node.
+    /// The factor on the intervals of probes, lease renewals, repairs and housekeeping.
     ///
-    /// They are most of what an hour of virtual time costs, and matter only when something fails.
+    /// They take most of the simulation's CPU time, and matter only when something fails.
     package var probeScale = 1
     /// Whether each user is a submitter; if not, Magpie orders tasks by age, as `centralEASY` does.
     package var hasFairShare = true
@@ -71,7 +71,7 @@ package struct FairnessStudy: Sendable {
     package var delay = DelayRange(.microseconds(100), .microseconds(600))
     /// The mean time to start a container's program; uniform from 0.3 to 1.7 times this.
     package var startup: Duration = .milliseconds(34)
-    /// A task is starved if it waits longer than this multiple of its fair time.
+    /// A task is starved if it waits over this multiple of its central-queue wait plus run time.
     package var starvationFactor = 5.0
     /// The initial fraction of the submission period that is not measured, as the cluster fills.
     package var warmUpShare = 0.1

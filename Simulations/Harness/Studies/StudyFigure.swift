@@ -2,7 +2,7 @@
 ///
 /// Swept parameters that are on no axis and in no series split it into several drawings.
 package struct StudyFigure: Hashable, Sendable {
-    /// What it shows.
+    /// The type of plot.
     package enum Kind: Hashable, Sendable {
         /// A measure against a parameter, or against the quotient of two.
         case lines(x: Quotient, y: Measure)
@@ -33,13 +33,13 @@ package struct StudyFigure: Hashable, Sendable {
         }
     }
 
-    /// What it shows.
+    /// The type of plot, and its data.
     package var kind: Kind
     /// The heading above the figure.
     package var title: String
     /// The text below the figure.
     package var caption: String
-    /// What its lines or colours stand for: the policy, or what is swept.
+    /// The parameter that selects a line's colour: the policy, or a swept parameter.
     package var series: String?
     /// Restricts swept parameters to these values.
     package var only: [StudyPlan.Sweep] = []

@@ -18,7 +18,7 @@ package struct StudyRecord: Codable, Sendable {
     package var measures: [String: Double]
     /// For each distribution its values at `shares`.
     package var quantiles: [String: [Double]]
-    /// The nodes' shares of busy time at evenly spaced ranks, in rising order.
+    /// Evenly spaced quantiles of the nodes' utilisation, in rising order.
     package var busyShares: [Double]
     /// Seconds since the first submission.
     package var times: [Double]

@@ -42,7 +42,7 @@ extension StudyReport {
         return "<p class=\"note\">\(lines.joined(separator: "<br>"))</p>"
     }
 
-    /// What was run, in a few numbers.
+    /// The report's summary, such as its runs, seeds and policies.
     private var facts: String {
         let plan = outcome.plan
         let last = plan.firstSeed &+ UInt64(plan.seedCount - 1)

@@ -79,8 +79,8 @@ extension StudyRun {
 
     // MARK: Starvation
 
-    /// How many measured tasks waited for more than `factor` times their fair time; `nil` when fair
-    /// waits are not known.
+    /// How many measured tasks waited over `factor` times their central-queue wait plus run time;
+    /// `nil` if those waits are not known.
     func starvedCount(factor: Double) -> Int? {
         guard fairWaits.count == tasks.count else { return nil }
         let floor = FairnessStudy.serviceFloor.nanoseconds
@@ -126,9 +126,10 @@ extension StudyRun {
     /// For how many seconds the imbalance must be back to normal to count as converged.
     static let convergenceWindow = 5.0
 
-    /// Seconds after `time` until the imbalance, averaged over `convergenceWindow`, is at most two
-    /// standard deviations above its mean before `calm`; `nil` if it never is, or without earlier
-    /// samples.
+    /// Seconds after `time` until the imbalance is normal again; `nil` if never, or if unknown.
+    ///
+    /// Normal means that its average over `convergenceWindow` is at most two standard deviations
+    /// above the mean of the samples before `calm`.
     static func convergence(
         _ samples: [StudySample], before calm: Double, after time: Double
     ) -> Double? {

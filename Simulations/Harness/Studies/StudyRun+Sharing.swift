@@ -1,6 +1,6 @@
 import Model
 
-/// What kept room and preemption did: the waits of large tasks, and who was stopped for whom.
+/// Measures of kept room and preemption: large tasks' waits, and which task preempted which.
 extension StudyRun {
     /// An execution that was stopped to make room.
     package struct Preemption: Hashable, Sendable {

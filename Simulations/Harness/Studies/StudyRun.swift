@@ -138,8 +138,8 @@ package struct StudyRun: Sendable {
     package var preemptions: [Preemption] = []
     /// The periods in which nodes were down.
     package var absences: [Absence] = []
-    /// From the first incident's start to the last one's end, if there are any; an endless incident
-    /// counts with its start.
+    /// From the first incident's start to the last one's end, if there are any; for an endless
+    /// incident, only the start counts.
     package var disturbance: ClosedRange<Int64>?
     /// How long each task would have waited in one central queue.
     package var fairWaits: [Int64] = []

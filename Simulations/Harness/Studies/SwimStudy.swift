@@ -14,7 +14,7 @@ package struct SwimStudy: Sendable {
     package var periods = 20
     /// How many nodes join, leave and fail, each kind one after another.
     package var eventCount = 5
-    /// How many probes are sent while packets are lost, about.
+    /// About how many probes are sent in the packet loss study.
     package var lossyProbes = 250_000
     /// The profile's timing.
     package var configuration = GossipConfiguration(profile: .lan)

@@ -52,7 +52,7 @@ struct FastZone {
 
     /// The latest minute that local clocks have shown or jumped over; computed without `ZoneRules`.
     ///
-    /// With `sinceFold`, what they showed before they were put back does not count.
+    /// With `sinceFold`, minutes shown before the clocks were put back do not count.
     func latestMinute(at time: WallTime, sinceFold: Bool = false) -> Int64 {
         var offset = Int64(FastZone.firstOffsetSeconds) * 1_000
         var shown = Int64.min

@@ -3,8 +3,8 @@ import Model
 
 /// Tracks one schedule: its client's actions, and its runs as containers and the lock show them.
 ///
-/// Runs are named by their due minute, a multiple of `interval`. If the schedule runs in repeated
-/// minutes, their second occurrence and all later minutes are shifted by an hour.
+/// Runs are numbered by their due minute, a multiple of `interval`. If the schedule runs again when
+/// clocks are put back, `shift` is added from then on, to keep the numbers unique.
 struct ScheduleLedger {
     let id: TaskID
     var spec: TaskSpec
@@ -14,7 +14,7 @@ struct ScheduleLedger {
     let repeated: ClosedRange<Int64>?
     private let zone: FastZone
 
-    /// The shift after clocks go back: above the repeated span, and a multiple of any interval.
+    /// Added to minutes after clocks go back; longer than `repeated`, a multiple of any interval.
     private static let shift: Int64 = 60
 
     // The times of the client's actions, in virtual nanoseconds.
@@ -110,7 +110,7 @@ struct ScheduleLedger {
         var last = due
         last.minute.value += Int64(skip.count - 1) * interval
         guard skip.cause == .removed else { return minute(of: due)...minute(of: last) }
-        // Runs in a minute's second occurrence are removed by a separate skip.
+        // A removal's skip that starts in the repeated minutes covers only those minutes.
         guard due.isRepeat, let repeated else { return minute(of: due)...Int64.max }
         return minute(of: due)...(repeated.upperBound + Self.shift)
     }

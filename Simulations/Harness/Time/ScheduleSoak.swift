@@ -12,11 +12,11 @@ package struct ScheduleSoak {
 
     /// Size samples per part; several, as the lock's log grows and shrinks with compaction.
     private static let samplesPerPart = 16
-    /// The least growth in a component's value count that the second half tolerates.
+    /// Growth of a component's value count up to this is always tolerated.
     ///
     /// Some queues are compacted only now and then, and priority ageing fills its queue over days.
     private static let valuesMargin = 1_000
-    /// The minimum check time: a run leaves a ten-minute timer, which must end in the first half.
+    /// The shortest soak: each run sets a ten-minute timer, which must fire in the first half.
     private static let checkTimeMin: Duration = .seconds(1_500)
     /// How long a run may take.
     private static let runTimeMax: Duration = .seconds(10)

@@ -4,7 +4,7 @@ import Model
 ///
 /// It has its own random generator, so that runs without timed work are unaffected.
 struct TimeWorkload {
-    /// What happens next.
+    /// A scheduled event of the workload.
     enum Step {
         /// A schedule's client polls its status, and requests any change that is due.
         case tend(Int)
@@ -57,8 +57,8 @@ struct TimeWorkload {
 
     /// The error of a wrong clock after its next jump.
     ///
-    /// A minority's clocks never agree on a wrong time: while other machines are down, they could
-    /// be the majority that a node reaches, and then nothing is guaranteed.
+    /// Wrong clocks in a minority get different errors. If they agreed, they could form the
+    /// majority of reachable nodes while other machines are down, which voids the guarantees.
     mutating func wrongSkew(of machine: Int) -> Duration {
         if isMajorityWrong { return TimeWorkload.majorityError * (random.index(below: 3) - 1) }
         guard !random.happens(0.25) else { return rightSkew() }

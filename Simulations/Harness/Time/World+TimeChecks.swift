@@ -8,7 +8,7 @@ import ProtocolInspection
 
 /// Checks the invariants of timed work against true time, containers and the lock's closes.
 extension World {
-    /// How far from true time a node may act: the error of most clocks, and what drift adds.
+    /// The allowed deviation from true time: the error of most clocks, plus drift.
     private var slack: Duration {
         timed.errorOfMost + .milliseconds(faults.has(.drift) ? 1_000 : 5) * scenario.absenceScale
     }
@@ -47,7 +47,7 @@ extension World {
         if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
     }
 
-    /// How far a node's agreed time may lag most clocks: its own clock may lag by the tolerance.
+    /// How far a node's time may lag the majority's: it uses its own clock within a tolerance.
     private var agreedLagMax: Duration { timed.wrongClocks.isEmpty ? .zero : .seconds(13) }
 
     // MARK: Containers
@@ -189,7 +189,7 @@ extension World {
     /// Describes a schedule that has not fired and ended, or a run that has not ended, if any.
     func unsettledSchedule(among present: [Machine]) -> String? {
         for schedule in timed.schedules where arrayChecker.close(of: schedule.id) == nil {
-            // The schedule's disks may be absent or lost, and absent older members block adding it.
+            // A schedule may be missing if its disks are gone, or an absent older node blocked it.
             let isExcused = !absentees.isEmpty || schedule.acknowledged != nil && hasLost(schedule)
             if isExcused, present.allSatisfy({ status(of: schedule, on: $0) == nil }) { continue }
             let state =

@@ -93,7 +93,7 @@ extension World {
         guard arrayChecker.close(of: schedule.id) == nil else { return }
         let pause = World.tendInterval * scenario.absenceScale
         queue.insert(.time(.tend(number)), at: now + pause.nanoseconds)
-        // The node that accepted the schedule may stay down without ever replying.
+        // A run also proves that the schedule exists; the accepting node may never reply.
         let hasFired = !isSafetyPhase && schedule.lastStart > lastRepair
         guard schedule.acknowledged != nil || hasFired else { return add(number) }
         if hasFired {

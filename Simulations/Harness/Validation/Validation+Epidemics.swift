@@ -84,7 +84,7 @@ extension Validation {
         }
     }
 
-    /// The share still missed after every informed node forwards to one random node.
+    /// The share of nodes that still lack an update after each informed node forwards it once.
     private static func finalSize(_ leftOut: Double) -> Double {
         var share = leftOut
         for _ in 0..<100 { share = leftOut * exponential(share - 1) }

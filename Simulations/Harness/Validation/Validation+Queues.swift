@@ -112,7 +112,7 @@ extension Validation {
                 let effort = Effort(runs: 10, warmUp: 3_000, counted: 8_000)
                 ours = replicate(effort.runs, seed: seed) { measure(400, row.load, $0, effort) }
             } else {
-                // The warm-up and the measurement each outlast the slowest system's start-up.
+                // Warm-up and measurement each last longer than any system needs to stabilise.
                 let span = row.load < 0.97 ? 600.0 : 3_000.0
                 let sizes = [500, 1_000].map { workers in
                     let jobs = Int(span * Double(workers))

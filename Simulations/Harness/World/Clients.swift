@@ -51,7 +51,7 @@ struct Job: Sendable {
     var isCancelRequested = false
     /// Whether a node has accepted the cancel, or refused it as too late.
     var isCancelSettled = false
-    /// The disk of the node that accepted the cancel, which must hold while that disk survives.
+    /// The disk of the node that accepted the cancel; the cancel must last as long as this disk.
     var cancelDisk: DiskIdentity?
     /// When a claim on it was first granted.
     var claimed: Int64?

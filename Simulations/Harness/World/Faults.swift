@@ -80,7 +80,7 @@ package struct Faults: Sendable {
     package var conditions = NetworkConditions()
     /// The mean time between incidents.
     package var incidentInterval: Duration = .milliseconds(1_500)
-    /// By how much clocks run fast or slow at most, in billionths; below `LockConfiguration`'s ρ.
+    /// The maximum clock drift, in billionths; below the drift that `LockConfiguration` allows.
     package var driftPartsPerBillionMax: Int64 = 0
     /// By how much wall clocks are off at most.
     package var wallSkewMax: Duration = .zero

@@ -57,7 +57,7 @@ final class Machine {
     var answersDue: Int64 = 0
     /// Whether the node last reported itself as the lock's leader.
     var isLeader = false
-    /// The instance that last set `isLeader`; a node that restarts as a non-voter never clears it.
+    /// The daemon instance that last set `isLeader`, which goes stale on a restart as non-voter.
     var instanceOfLeaderNews: UInt64 = 0
     /// The daemon instance that last measured each stage of an attempt.
     var stageInstances: [AttemptStage: [ContainerID: UInt64]] = [:]

@@ -26,8 +26,8 @@ package struct Scenario: Sendable {
     package var safetyPhase: Duration = .seconds(30)
     /// How long the liveness phase may last, in virtual time.
     package var livenessLimit: Duration = .seconds(240)
-    /// The reply timeout in the profile `local`, in virtual time: a search for a log's copies, a
-    /// full disk and a frozen daemon add up to half a minute.
+    /// The reply timeout in the profile `local`, in virtual time; a log search, a full disk and a
+    /// frozen daemon together can delay a reply by half a minute.
     package var answerMax: Duration = .seconds(45)
     /// Timing of the nodes.
     package var profile: TimingProfile = .local
@@ -51,7 +51,7 @@ package struct Scenario: Sendable {
     package var retention: Duration?
     /// The share of tasks that may outlive a lease, 0…1; `nil` draws it from the seed.
     package var longTaskShare: Double?
-    /// The newest level that nodes have; at `initial` there are no files, stored logs or history cap.
+    /// The nodes' feature level; `initial` has no files, stored logs or history cap.
     package var features = FeatureLevel.current
     /// The factor on the default share of tasks that have files or write a log.
     package var fileScale = 1.0
@@ -99,7 +99,7 @@ package struct Scenario: Sendable {
     package var hasLeftovers = false
     /// Whether power may fail between storing outputs and reporting them to the node.
     package var losesPowerWhileStoring = false
-    /// Whether machines lose mounts, have outside users, and fail the members of a sweep.
+    /// Whether machines lose mounts, get load from other programs, and fail an array's members.
     package var hasBadMachines = false
     /// A rule that is broken on purpose.
     package var mutation: Mutation?

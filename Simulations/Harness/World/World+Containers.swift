@@ -28,7 +28,7 @@ extension World {
             earlyExits.insert(step.id)
             tell(machine, .container(step.id, .exitedBeforeStop))
         }
-        // Same order as the runner: `exitedBeforeStop` clears the core's end cause, not this one.
+        // As in the runner, `killed` follows `exitedBeforeStop`, which would clear its cause.
         if let killedBecause { tell(machine, .container(step.id, .killed(because: killedBecause))) }
         if let event = outcome.event { tell(machine, .container(step.id, event)) }
     }

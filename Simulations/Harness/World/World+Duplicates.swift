@@ -152,7 +152,7 @@ extension World {
         }
     }
 
-    /// Whether a node may hold a task, given the status that it knows.
+    /// Whether a node may hold a claim on a task, judging by the task's status on that node.
     ///
     /// The node may have an unreported grant for any task that looked free to it, or that needed
     /// closing. A task that still shows an evicted node is free.

@@ -19,9 +19,9 @@ extension World {
         queue.insert(.tell(machine.index, instance: machine.instance, answer), at: now + 1_000_000)
     }
 
-    /// Whether a guard ignores earlier deadlines, as half of the guards do in the first minute.
+    /// Whether a guard does not confirm a shortened lease, as half of them in the first minute.
     ///
-    /// Leases are shortened right after the cluster forms; this extends that into the fault phase.
+    /// Leases are shortened right after the cluster forms; this prolongs that into the fault phase.
     private func isSlowToShorten(_ machine: Machine) -> Bool {
         !isStudy && faults.has(.guardfreeze) && scenario.profile != .local && now < 60_000_000_000
             && (scenario.seed &+ UInt64(machine.index)) % 2 == 0

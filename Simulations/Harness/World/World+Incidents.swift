@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// What ends an incident.
+/// An event that ends an incident.
 enum Relief {
     /// A partition from one group to another heals.
     case mend(from: [Int], to: [Int])
@@ -192,7 +192,7 @@ extension World {
             reboot(machine)
             restart(machine, after: span(.seconds(1), .seconds(20)))
         }
-        // A voter whose disk was lost is not replaced until all machines are back.
+        // Postpone the next disk loss: a lost voter is replaced only once all machines are back.
         if lastWipe != nil { lastWipe = now + Int64(20e9 * scenario.absenceScale) }
         return true
     }

@@ -39,7 +39,7 @@ extension World {
     /// Wipes a machine's disk, and gives it a new node key.
     func lose(_ machine: Machine) {
         let old = machine.key.id
-        // An older member holds back newer features wherever its leave message did not arrive.
+        // Forget an older node even if it left: peers that missed the leave withhold new features.
         if !machine.hasLeft || machine.isOlder { lostNodes.append(old) }
         lastLoss = now
         machine.disk.wipe()

@@ -91,7 +91,7 @@ extension World {
         }
         checkCheckpoints(of: status, on: machine)
         checkEarlyExits(in: status, on: machine)
-        // The members that failed are among a chunk's outputs.
+        // A chunk always has outputs to check: they list its failed members.
         if job.leavesTrees || isChunk { checkFiles(of: status, job, by: machine) }
         guard hasEnded else { return }
         if readsCloses, arrayChecker.close(of: task)?.kind.shownState != status.state {
@@ -166,7 +166,7 @@ extension World {
     /// all entries are compared anyway.
     private static let lockCheckInterval: UInt64 = 64
 
-    /// Compares what a node knows to be committed with what all others knew before it.
+    /// Checks that a node's committed lock entries match those seen on other nodes.
     func checkLock(of machine: Machine) {
         guard !isStudy, let node = machine.node else { return }
         let committed = node.lockCommitted

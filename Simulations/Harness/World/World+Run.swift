@@ -57,7 +57,7 @@ extension World {
     }
 
     private func drawWorkload() {
-        // Longer than any absence: a repeated submission is recognised within the retention.
+        // Retention must outlast any absence, or a resubmission would look like a new task.
         let short =
             Duration.seconds(12 + clients.random.index(below: 8)) * scenario.absenceScale
         let drawn = clients.random.happens(0.25) ? short : .seconds(3_600)

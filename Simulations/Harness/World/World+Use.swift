@@ -53,7 +53,7 @@ extension World {
         displaceOne(of: busy, using: use.memoryBytes, on: machine)
     }
 
-    /// Kills a busy program for a neighbour with a memory limit, in one attempt of four.
+    /// Kills a busy program to free memory for another container, in one attempt out of four.
     private func displaceOne(of busy: [ContainerID], using bytes: UInt64, on machine: Machine) {
         let hasNamed = machine.runtime.ids.contains {
             machine.runtime[$0]?.phase == .running && !busy.contains($0)
@@ -99,7 +99,7 @@ extension World {
         checker.fail("\(machine.name) took \(id) while its tasks use all its CPU", at: now)
     }
 
-    /// Checks slow start: one new, unmeasured task per core, plus two per earlier task of its kind.
+    /// Checks slow start: at most one new task per core, plus two per older task of its program.
     func checkSlowStart(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         if spec.isPreemptible { machine.use.hadPreemptible = true }
         guard machine.use.instance == machine.instance, spec.unnamedLimits == .all,

@@ -18,7 +18,7 @@ final class StudyProgress: @unchecked Sendable {
     private let weight: Double
     private let begin = ContinuousClock.now
     private let state = Mutex(State())
-    /// Touched by `init` and `end` alone; all else is constant or behind a lock.
+    /// The redraw timer; needs no lock, since only `init` and `end` use it.
     private let timer: (any DispatchSourceTimer)?
 
     private static let barWidth = 28

@@ -4,12 +4,12 @@ import Messaging
 import Model
 import Table
 
-/// Tells why stopping a task now would lose its work: its checkpoint could not be stored or copied.
+/// Finds why stopping a task now would lose work: its checkpoint cannot be stored or copied.
 struct CheckpointObstacles {
     let table: TaskTable
     let membership: Membership
 
-    /// The causes that block a move; others are the program's fault, or end when it stops.
+    /// Checkpoint failures that block a move; others are the program's fault, or end with it.
     private static let causes: Set<CheckpointFailure.Cause> = [
         .noSpace, .tooLarge, .failed, .timedOut, .notCopied,
     ]
@@ -28,7 +28,7 @@ struct CheckpointObstacles {
         if let own = membership.member(membership.id), has(.diskFailing, own) {
             return CheckpointFailure(.noSpace)
         }
-        // A store over its budget still accepts some copies; an earlier copy shows that.
+        // A peer over its blob budget still counts if this attempt was copied before.
         let wasCopied = register?.checkpoints.first?.token == attempt
         let hasKeeper = membership.members.contains { peer in
             peer.id != membership.id && (peer.state == .alive || peer.state == .suspect)

@@ -52,7 +52,7 @@ package struct Drain: Sendable {
     /// stalls the lock.
     private static let transferInterval: Duration = .seconds(2)
     private static let lateTransferInterval: Duration = .seconds(60)
-    /// How many leadership transfers the drain waits for; a restart then costs an election.
+    /// The most leadership transfers to wait for; after that, the drain accepts an election.
     private static let transfersMax = 5
     /// How long past the deadline checkpoints are retried, before clients are told to stop waiting.
     static let saveTimeMax: Duration = .seconds(30)
@@ -171,7 +171,7 @@ package struct Drain: Sendable {
             + moved.map { .end($0, because: .drained) }
     }
 
-    /// Retries the unsaved tasks' checkpoints until `saveTimeMax`; periodic ones continue.
+    /// Retries the checkpoints of `unsaved` until `saveTimeMax`; periodic checkpoints go on after.
     private mutating func retrySaves(_ context: Context) -> [Action] {
         guard !unsaved.isEmpty, nextSave <= context.now, !isStalled(at: context.now) else {
             return []
@@ -262,7 +262,7 @@ package struct Drain: Sendable {
         !unsaved.isEmpty && moveTime.map { now - $0 >= Drain.saveTimeMax } == true
     }
 
-    /// The step to finish before the node is sure to hold no claim; `nil` if none.
+    /// The drain step that must finish before the node holds no claims; `nil` if it holds none.
     private func claimsStep(_ context: Context) -> DrainReport.Step? {
         if mutation.isOn(.drainsWithoutWaiting) { return nil }
         if context.supervisor.hasLiveContainers { return .tasks }

@@ -5,7 +5,7 @@ struct Axis {
         case logarithmic
     }
 
-    /// A value that has a line, and a label where there is room for one.
+    /// A value marked with a grid line, and with a label if that fits.
     struct Tick {
         var value: Double
         var label: String
