@@ -16,7 +16,7 @@ package enum NodeMutation: String, MutationSwitch {
     case closesWithoutOutputs
     /// Drops file trees after their grace period, although a task names them.
     case dropsNamedTrees
-    /// Counts the copies of a submission's inputs without waiting for them.
+    /// Acknowledges a submission's inputs as copied before the copies exist.
     case acknowledgesBeforeCopy
     /// Makes no new copy of a file tree when a holder is lost.
     case skipsRepair
@@ -24,9 +24,9 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresSystemFiles
     /// Asks for a task without the delay for data that the node lacks.
     case ignoresMissingData
-    /// Starts from the checkpoint in its own table without asking the members.
+    /// Starts from the locally known checkpoint without asking peers for a newer one.
     case skipsCheckpointInquiry
-    /// Records a periodic checkpoint that no other node has.
+    /// Records a periodic checkpoint before it is copied to another node.
     case recordsUncopiedCheckpoints
     /// Takes no checkpoint when an attempt ends.
     case skipsFinalCheckpoint
@@ -50,11 +50,11 @@ package enum NodeMutation: String, MutationSwitch {
     case preemptsAnyTask
     /// Creates a preempting task's container while its victims still run.
     case startsBesideVictims
-    /// Stops another submitter's task whatever the shares are afterwards.
+    /// Preempts another submitter's task without checking the resulting dominant shares.
     case preemptsWithoutShares
     /// Preempts by share while an earlier claim of the submitter still waits for its victims.
     case preemptsOnStaleShares
-    /// Starts a new chunk for every closed chunk, even a stopped or out-of-order one.
+    /// Starts a new chunk whenever one closes, even if that one was stopped or out of order.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.
     case endsArrayOnFlag
@@ -74,11 +74,11 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsTreesOfUnpagedChunks
     /// Keeps claiming tasks that a bulk cancel in progress has selected.
     case skipsCancelHold
-    /// Skips a run although an attempt of it has begun.
+    /// Skips a scheduled run although one of its attempts has already begun.
     case skipsStartedRuns
     /// Starts a schedule's next run before the last has ended, although overlap is forbidden.
     case startsOverlappingRuns
-    /// Starts every run that has a record, due or not.
+    /// Starts every scheduled run that has a record, due or not.
     case trustsRunRows
     /// Closes a removed schedule without closing its next run.
     case removesScheduleOnFlag
@@ -102,7 +102,7 @@ package enum NodeMutation: String, MutationSwitch {
     case endsWithRankZero
     /// Lets a rank run on although its rank 0 was lost.
     case outlivesRankZero
-    /// Keeps the claims of some ranks for ever, although the others find no node.
+    /// Holds some ranks' claims forever, although no node can take the remaining ranks.
     case neverGivesWay
     /// Claims ranks although too few nodes have room.
     case claimsWithoutRoom
@@ -110,11 +110,11 @@ package enum NodeMutation: String, MutationSwitch {
     case preemptsBeforeRoster
     /// Takes work again after a restart, although it was drained.
     case forgetsDrain
-    /// Stops a task at a drain's deadline although it may not run again.
+    /// Stops a task at a drain's deadline although its restart policy forbids a rerun.
     case movesLastAttempts
     /// Stops a task at a drain's deadline although its checkpoint cannot be stored or copied.
     case movesUnsavedTasks
-    /// A program that had exited when its stop came counts as stopped.
+    /// Reports a program as stopped although it had exited before the stop.
     case ignoresExitBeforeStop
     /// Reports that it is drained while it still holds claims.
     case drainsWithoutWaiting
@@ -130,7 +130,7 @@ package enum NodeMutation: String, MutationSwitch {
     case deletesPartialFiles
     /// Deletes the files that an attempt could not store.
     case deletesUnstoredFiles
-    /// Deletes a folder whose tree was stored, although no task names that tree.
+    /// Deletes a kept folder once it is stored as a tree, although no task refers to that tree.
     case trustsUnnamedTrees
     /// Deletes an array member's kept folder once its chunk is closed and folded.
     case deletesFoldersWithChunks

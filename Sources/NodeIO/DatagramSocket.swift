@@ -9,7 +9,7 @@ import NIOPosix
 /// briefly missing route, a firewall rule, or an address of the wrong family or without a port.
 /// Nothing is queued: a datagram that does not fit in the kernel's buffer is dropped too.
 struct DatagramSocket {
-    /// Reads from the socket, and closes it.
+    /// The NIO channel that reads from the socket, and closes it.
     private let channel: any NIOCore.Channel
     /// The channel's descriptor; its number may be reused once the channel has closed.
     private let descriptor: CInt

@@ -15,8 +15,7 @@ extension PeerAddress {
         self.init(ip: PeerAddress.unmapped(ip), port: UInt16(port))
     }
 
-    /// The rate-limiting key, without a port: an IPv4 address, or an IPv6 /64, since one owner has
-    /// all its addresses.
+    /// The rate-limiting key: the IPv4 address or IPv6 /64 (one owner's range), without a port.
     ///
     /// Source: RFC 6177, section 2 (sites get /64 at least).
     package var source: PeerAddress {

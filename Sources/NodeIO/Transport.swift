@@ -147,7 +147,7 @@ package final class Transport: @unchecked Sendable {
     private func connection(to destination: PeerConnection.Destination) -> PeerConnection? {
         // A dead connection closes by itself `lossTime` after a send.
         if let peer = peers[destination] { return peer }
-        // A connection opened to any node may have reached this one, as with a joiner's sponsor.
+        // Reuse a connection opened without a node ID (as to a sponsor) if it reached this node.
         let anybody = PeerConnection.Destination(address: destination.address, node: .none)
         if let peer = peers[anybody], peer.reaches(destination.node) { return peer }
         guard let hooks else { return nil }

@@ -160,8 +160,9 @@ extension RaftEngine {
         emit(.leaderChanged(newer, term: term))
     }
 
-    /// Whether this node leads, or heard from a leader so recently that a candidate would be
-    /// disruptive (thesis §4.2.3); a leader stays one while a majority answers it.
+    /// Whether this node leads, or heard from a leader too recently to allow an election.
+    ///
+    /// A leader stays while a majority answers it (thesis §4.2.3).
     func isLeaderBelievedIn(at now: Instant) -> Bool {
         if configuration.mutation.isOn(.disturbsLeaders) { return false }
         return role == .leader || leader != nil && now < leaderHeardUntil

@@ -9,8 +9,8 @@ extension RaftEngine {
 
     /// Whether nothing is in flight, and all responsive members have the whole log.
     ///
-    /// A member that missed a heartbeat gets the next one over a stream (`LockNode`), in the format
-    /// of versions without quiescence.
+    /// A missed heartbeat prevents quiescence: `LockNode` sends the next over a stream, in the old
+    /// format.
     var isSettled: Bool {
         guard let leading, hasCommittedInTerm, commitIndex == log.lastIndex, !members.isJoint,
             leading.change == nil, leading.transferTarget == nil
@@ -48,8 +48,9 @@ extension RaftEngine {
 
     // MARK: Doubts
 
-    /// Cuts the wait for a quiescent leader to the normal timeout, and asks it for a heartbeat; the
-    /// other voters are notified to do the same, so that they can elect a new leader in time.
+    /// Cuts the wait for a quiescent leader to the normal timeout, and asks it for a heartbeat.
+    ///
+    /// Other voters are told to do the same, so they can elect a new leader in time.
     mutating func doubtLeader(at now: Instant, emit: (RaftEffect) -> Void) {
         guard expectLeaderSoon(at: now) else { return }
         for peer in voterPeers { send(.leaderMissed, to: peer, emit: emit) }

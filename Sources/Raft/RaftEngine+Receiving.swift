@@ -20,7 +20,7 @@ extension RaftEngine {
             return
         case .voteRequest(_, _, let isTransfer)
         where message.term > term && !isTransfer && isLeaderBelievedIn(at: now):
-            return  // A live leader is not to be disturbed (thesis §4.2.3).
+            return  // Ignore candidates while the leader is alive (thesis §4.2.3).
         default:
             break
         }
@@ -47,7 +47,7 @@ extension RaftEngine {
             countVote(isGranted: isGranted, from: sender, at: now, emit: emit)
         case .append(
             let previousIndex, let previousTerm, let entries, let commit, let round, let quiescence):
-            guard role != .leader else { return }  // two leaders of a term: a peer's fault
+            guard role != .leader else { return }  // a faulty peer claims this term too
             follow(sender, quiescentFor: quiescence, at: now, emit: emit)
             takeAppend(
                 previousIndex: previousIndex, previousTerm: previousTerm, entries: entries,

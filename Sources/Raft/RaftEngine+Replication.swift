@@ -82,9 +82,9 @@ extension RaftEngine {
 
     // MARK: Replies to the leader
 
-    /// Whether a message only answers a heartbeat, while its sender has yet to store entries.
+    /// Whether a message is a mere heartbeat reply from a member that still lacks entries.
     ///
-    /// A member whose disk hangs sends nothing else.
+    /// A member whose disk hangs sends only such replies.
     package func showsNoProgress(_ message: RaftMessage, from peer: NodeID) -> Bool {
         guard case .appendReply(let matchIndex, _) = message.content,
             let progress = leading?.progress[peer]

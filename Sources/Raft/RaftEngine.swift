@@ -23,7 +23,7 @@ package struct RaftEngine: Sendable {
         case preCandidate
         /// Asks for votes.
         case candidate
-        /// Leads.
+        /// Leads the current term.
         case leader
     }
 

@@ -45,7 +45,7 @@ struct RaftLeading: Sendable {
     var progress: [NodeID: Progress] = [:]
     /// The current heartbeat round; replies echo it.
     var round: UInt64 = 0
-    /// When the last round began; `quiescence` is the silence that it announced.
+    /// When the last heartbeat round began; `quiescence` is the idle interval it announced.
     var roundBegan: Instant
     var quiescence: Duration = .zero
     /// The deadline for starting the next round, set by batched reads.

@@ -33,7 +33,7 @@ package enum RaftMutation: String, MutationSwitch {
     case answersBeforeDisk
     /// Acknowledges its whole log instead of the part that was compared with the leader's.
     case answersLastIndex
-    /// Commits what the leader has committed, whether or not it has been compared.
+    /// Commits up to the leader's commit index, even entries not matched against its log.
     case commitsUnchecked
     /// Truncates its log after every append, even a stale duplicate.
     case truncatesAlways

@@ -84,7 +84,7 @@ package struct RaftConfiguration: Hashable, Sendable {
     package var readsMax = 4_096
     /// How many entries a learner may lack and still become a voter.
     package var catchUpMargin: UInt64 = 64
-    /// Breaks one rule on purpose, for tests that must notice.
+    /// A deliberate bug to switch on, for tests that must catch it.
     package var mutation: RaftMutation?
 
     /// Makes a configuration.

@@ -1,4 +1,4 @@
-/// What makes a task an array: its command runs once for each index.
+/// The settings of an array: a task whose command runs once for each index.
 ///
 /// Consecutive members form a chunk, which runs in one container. Chunks are numbered from 0.
 package struct ArraySpec: Hashable, Sendable {
@@ -44,9 +44,9 @@ package struct ArraySpec: Hashable, Sendable {
     }
 }
 
-/// The layout of an array's entries in a file tree, which lets a node read only one chunk's.
+/// The layout of an array's entries in a file tree, so a node can read just one chunk's entries.
 ///
-/// Member 1 has the first entry. Each file holds `pageSize` entries, and a NUL byte follows each.
+/// Member 1 has the first entry. Each file holds `pageSize` entries, each ending in a NUL byte.
 package enum ArrayEntries {
     /// How many entries a file holds; the last file may hold fewer.
     package static let pageSize = 1_024

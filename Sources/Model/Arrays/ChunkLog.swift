@@ -9,7 +9,7 @@ package struct ChunkLog: Sendable {
         case started(position: Int, at: WallTime)
         /// The member wrote these bytes; a reading can be resumed at the entry's `endOffset`.
         case output(position: Int, LogEntry)
-        /// This much of the member's output is not in the log at this place.
+        /// A gap: this many bytes of the member's output are missing from the log here.
         case missing(position: Int, sizeBytes: UInt64)
         /// The member's last event; after a gap it may follow events of later members.
         case ended(position: Int, End)
@@ -48,7 +48,7 @@ package struct ChunkLog: Sendable {
 
     /// The ends that were read so far, by position.
     package private(set) var ends: [End?]
-    /// The latest member that has started, unless its end was read.
+    /// The most recently started member; `nil` once its end has been read.
     package private(set) var running: Int?
     /// The paths in `/work` of files that one member wrote and a later one overwrote.
     package private(set) var overwritten: [[UInt8]] = []

@@ -11,7 +11,7 @@ struct ChunkLogLines: Sendable {
     private static let hashDigitCount = 8
     static var mark: UInt8 { 0x1E }
     static var newline: UInt8 { 0x0A }
-    /// Stands for a newline of the output.
+    /// The byte that encodes a newline in a member's output.
     static var innerNewline: UInt8 { 0x1F }
     /// Escapes itself, `mark` or `innerNewline`; the next byte has `escapedBit` set.
     static var escape: UInt8 { 0x1D }

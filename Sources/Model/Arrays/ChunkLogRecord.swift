@@ -17,7 +17,7 @@ struct ChunkLogRecord {
     let position: Int
     let content: Content
 
-    /// Keeps the sums of a line's numbers far from overflow.
+    /// The limit for a record's numbers, so that their sums cannot overflow.
     private static let numberMax: Int64 = 1 << 48
 
     /// The records of a line, up to the first that is malformed; unknown letters are skipped.

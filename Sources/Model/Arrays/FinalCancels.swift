@@ -1,8 +1,7 @@
-/// The individually canceled members among those that a stopped array never started.
+/// The never-started members of a stopped array that count as individually canceled.
 ///
-/// An array's close does not wait for such members, so their cancels can commit at any time and be
-/// known to few nodes. The close therefore lists the cancels that count. Any other is too late, and
-/// its member counts as stopped.
+/// The array closes without waiting for them, so a cancel can commit at any time and reach few
+/// nodes. The close therefore lists the cancels that count; any other member counts as stopped.
 package struct FinalCancels: Hashable, Sendable {
     /// The size limit of `text`; it leaves room in the outcome's reason for any array message.
     package static let sizeBytesMax = 360
@@ -14,7 +13,7 @@ package struct FinalCancels: Hashable, Sendable {
     /// The stored form: `start`, then each range's distance from the one before and its length.
     package private(set) var text: String
 
-    /// Takes rising ranges from `start` on, as many as there is room for.
+    /// Keeps as many of the ascending `canceled` ranges as fit the size limits.
     package init(from start: Int, _ canceled: [Range<Int>]) {
         self.start = start
         text = "\(start)"
@@ -43,7 +42,7 @@ package struct FinalCancels: Hashable, Sendable {
         self.init(from: numbers[0], ranges)
     }
 
-    /// Whether a chunk's cancel is one of those that count.
+    /// Whether this chunk is listed as canceled.
     package func names(_ number: Int) -> Bool { chunks.contains { $0.contains(number) } }
 
     /// Whether a cancel of this chunk has come too late.

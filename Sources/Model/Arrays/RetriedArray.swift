@@ -1,4 +1,4 @@
-/// An ended array whose complete members' files are included in the outputs of its retry.
+/// An ended array being retried; the retry's outputs include its completed members' files.
 package struct RetriedArray: Hashable, Sendable {
     /// The array.
     package var id: TaskID
@@ -7,7 +7,7 @@ package struct RetriedArray: Hashable, Sendable {
     /// How many members are complete; a node that finds fewer lacks some of the array's results.
     package var completeCount: Int
 
-    /// The most arrays that one retry continues.
+    /// The most earlier arrays in one chain of retries.
     package static let countMax = 256
 
     /// Describes an array.

@@ -15,7 +15,7 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failedMembers: MemberBitmap?
     /// Whether there may be output that `log` lacks, because it could not be stored.
     package var isLogUnstored = false
-    /// Whether the outputs come from the attempt's row, as a cancel closed the task without them.
+    /// Whether the outputs were copied from the attempt's row, because a cancel's outcome has none.
     package var isFromRow = false
     /// A message listing output files that one chunk member wrote and a later one overwrote.
     package var overwritten: String?

@@ -35,9 +35,9 @@ extension FileTree: WireCodable {
 }
 
 extension BlobDigest {
-    /// The alias used to ask peers for a damaged copy of this tree: the digest with bits inverted.
+    /// The digest with its bits inverted, under which a node asks peers for a damaged copy.
     ///
-    /// A node of an earlier release answers as for any tree that it lacks.
+    /// A node of an earlier release replies that it does not have the tree.
     package var damagedName: BlobDigest { BlobDigest(bytes.map { ~$0 }) ?? self }
 }
 

@@ -2,7 +2,7 @@
 package struct KeptFolder: Hashable, Sendable {
     /// The attempt.
     package var id: ContainerID
-    /// The size of its new and changed files, without their holes.
+    /// The size of the new and changed files, excluding holes in sparse files.
     package var sizeBytes: UInt64
     /// The number of new and changed files and links.
     package var entryCount: UInt64

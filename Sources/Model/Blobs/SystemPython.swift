@@ -1,4 +1,4 @@
-/// A Linux distribution's Python, whose version its other releases lack.
+/// A Python installed by a Linux distribution; other releases of it have other versions.
 package struct SystemPython {
     private let version: Substring
 

@@ -29,7 +29,7 @@ package struct TaskFiles: Hashable, Sendable {
     }
 }
 
-/// Files that a parent with `--delete` deleted; its dependents get no older upload of them.
+/// Files deleted by a parent with `--delete`; older uploads of them are not given to dependents.
 package struct ImportedDeletions: Hashable, Sendable {
     /// The `AttemptOutputs.marks` of all the parent's chunks or ranks, even those without files.
     package var marks: Set<BlobDigest> = []
@@ -38,7 +38,7 @@ package struct ImportedDeletions: Hashable, Sendable {
     /// Whether the parent submitted the task, so that the uploads are the parent's own files.
     package var isSubmitter = false
 
-    /// Begins without marks.
+    /// Starts with an empty `marks`.
     package init(patterns: [String]) { self.patterns = patterns }
 }
 
@@ -54,11 +54,11 @@ package struct ImportedFiles: Hashable, Sendable {
     package var path: String
     /// The parent's `TaskSpec.omittedMemberCount`.
     package var omittedMemberCount = 0
-    /// The first `AttemptOutputs.overwritten` of the parent's chunks.
+    /// The first notice of overwritten files (`AttemptOutputs.overwritten`) in the parent's chunks.
     package var overwritten: String?
     /// The parent's newest checkpoint, which replaces that folder of `parts`.
     package var checkpoint: ImportedCheckpoint?
-    /// What the parent has deleted, if it has `--delete` or both are Slurm jobs.
+    /// The parent's deleted files, if it has `--delete` or both tasks are Slurm jobs.
     package var deletions: ImportedDeletions?
 
     /// Describes an import.

@@ -2,7 +2,7 @@
 package struct Checkpoint: Hashable, Sendable {
     /// The token of the attempt that took the checkpoint.
     package var token: FencingToken
-    /// Rises within an attempt, with gaps.
+    /// The checkpoint's number within its attempt; increasing, but not consecutive.
     package var sequence: UInt64
     /// The folder and its content, with paths relative to `/work`.
     package var tree: FileTree

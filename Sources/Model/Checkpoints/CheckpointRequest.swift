@@ -6,7 +6,7 @@ package struct CheckpointRequest: Hashable, Sendable {
         case periodic
         /// The program has exited with 0: take the folder as it is.
         case exited
-        /// The program exited with 1 to 127, which may hide a killed process.
+        /// The program exited with 1 to 127; one of its child processes may have been killed.
         case failed
         /// A signal ended the program: take the folder only if it has been quiet since before the stop.
         case killed
@@ -16,7 +16,7 @@ package struct CheckpointRequest: Hashable, Sendable {
     package enum Step: Hashable, Sendable {
         /// Store the folder as a checkpoint.
         case whole
-        /// Store the folder as one rank's part; if `round` is `nil`, for the rank's attempt row.
+        /// Store the folder as one rank's part; with no `round`, it goes in the rank's attempt row.
         case read(round: UInt64?)
         /// Answer `unchanged` if the folder has not changed since the `previous` part was read.
         case confirm(round: UInt64)

@@ -134,7 +134,7 @@ extension CheckpointSpec: WireCodable {
 }
 
 extension FieldFormat<CheckpointSpec?> {
-    /// The format of the single-folder field, or of the field for all other specs.
+    /// The format of a checkpoint field; single-folder specs and other specs use separate fields.
     static func checkpoint(isSingleFolder: Bool) -> Self {
         Self(
             write: { $0?.encode(into: &$1) },

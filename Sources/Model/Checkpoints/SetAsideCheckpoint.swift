@@ -8,7 +8,7 @@ package struct SetAsideCheckpoint: Hashable, Sendable {
         case unfetched = 2
     }
 
-    /// The folder.
+    /// The checkpoint that was set aside.
     package var checkpoint: Checkpoint
     /// Why it was set aside.
     package var cause: Cause

@@ -1,7 +1,7 @@
 /// Tagged fields as they were read or written, one frame after another.
 private struct TaggedFrames {
     private var reader: ByteReader
-    /// The first frame that is left: its tag, and all of its bytes.
+    /// The next unread frame: its tag, and all of its bytes.
     private(set) var first: (tag: UInt64, bytes: ArraySlice<UInt8>)?
 
     init(_ bytes: [UInt8]) {

@@ -46,7 +46,7 @@ extension OutcomeReason.Cause {
         }
     }
 
-    /// Parses a skip; only an exact match stops a node from starting the later runs.
+    /// Parses a skipped run's reason; it must match exactly, as it can skip later runs too.
     private static func skipped(_ text: String) -> Self? {
         guard
             let skip = OutcomeReason.Skip.allCases.first(where: {
@@ -71,7 +71,7 @@ extension OutcomeReason.Skip {
     }
 }
 
-/// Errors that a released version identifies only by their message text.
+/// Errors that released versions identify only by their text.
 package enum ReleasedError: Sendable {
     /// The runner's or the runtime's reason for exit code 127, as opposed to a program's own exit.
     case programMissing
@@ -110,7 +110,7 @@ package enum AttemptFact: String, Sendable {
     /// Whether `reason` contains this fact.
     package func isSaid(by reason: String) -> Bool { reason.contains(rawValue) }
 
-    /// Splits this fact's remark off a reason.
+    /// Splits a reason into its cause and the clause that states this fact.
     package func separated(from reason: String, exitCode: Int32?) -> (
         cause: String, remark: String?
     ) {

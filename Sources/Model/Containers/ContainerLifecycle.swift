@@ -48,7 +48,7 @@ package enum EndCause: Hashable, Sendable {
     case forfeited
     /// The memory that tasks without `--memory` share ran out, and this task used most: it fails.
     case outOfMemory
-    /// The task had no `--memory`, and gave way to one that did: it goes back into the queue.
+    /// The task has no `--memory`, and was stopped for a task that has: it is requeued.
     case displaced
     /// The node's disk was nearly full, and this task had written most: it fails.
     case filledDisk
@@ -139,7 +139,7 @@ package enum PauseNews: Hashable, Sendable {
     /// The container stays frozen despite a resume command.
     case refused
 
-    /// How long before its deadline the guard freezes containers; `Sources/Guard` has it too.
+    /// How long before its deadline the guard freezes containers; also set in `Sources/Guard`.
     package static let lead: Duration = .seconds(1)
 }
 

@@ -26,7 +26,7 @@ package enum LogStart: Hashable, Sendable {
     case at(LogCursor)
     /// This many lines before the end, counted in one stream, or in both if `nil`.
     case lastLines(UInt32, of: LogStream?)
-    /// At this place, or at most `LogStart.newestSizeBytes` before the end when that is later.
+    /// At this cursor, skipping ahead if more than `newestSizeBytes` of the log follow it.
     case newest(after: LogCursor)
 
     /// How much of a log's end `newest` reads, in bytes of the log's file.

@@ -21,7 +21,7 @@ extension ImageName {
         return String(rest.contains("/") ? path : rest)
     }
 
-    /// The paths under which a registry may keep the image: `x`, then `library/x`.
+    /// The paths to try in a registry: `path`, then for a bare name `library/` plus `path`.
     package var paths: [String] {
         let path = path
         guard registry == nil, !path.contains("/") else { return [path] }

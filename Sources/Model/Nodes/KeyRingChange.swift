@@ -21,7 +21,7 @@ package struct KeyRingChange: Hashable, Sendable {
         self.kind = kind
     }
 
-    /// A hash of this change; a set of changes has the XOR of their hashes.
+    /// A hash of this change; the hash of a set of changes is the XOR of these.
     package var fingerprint: UInt64 {
         var mixer = SeededGenerator(seed: mark.index ^ UInt64(mark.generation) << 40)
         return mixer.next()

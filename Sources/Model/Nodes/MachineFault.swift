@@ -16,9 +16,9 @@ package struct MachineFault: Hashable, Sendable {
         case unmounted = 6
         /// The GPUs that the subject names are gone, or need a reset.
         case gpuLost = 7
-        /// The GPUs' driver gives no answer; the subject says how.
+        /// The GPU driver does not respond; the subject has the details.
         case gpuDriverFailing = 8
-        /// The CDI spec that is the subject names files that are missing.
+        /// The CDI spec named in the subject refers to missing files.
         case gpuSpecOutdated = 9
         /// The node has no CDI spec for its GPUs, so it cannot add them to an image.
         case gpuSpecMissing = 10

@@ -1,10 +1,10 @@
-/// An operator's order that a node takes no new work, and how far the node has come with it.
+/// An operator's order for a node to take no new work, and the drain's progress.
 ///
 /// The node keeps it on its disk and advertises it in its metadata.
 package struct NodeDrain: Hashable, Sendable {
     /// Whether the node has handed over everything, and can be switched off.
     package var isComplete = false
-    /// Whether the deadline also stops the tasks that may not run again.
+    /// Whether the deadline also stops tasks whose restart policy forbids a rerun.
     package var isForced = false
     /// When the drain began, by the node's clock.
     package var since: WallTime?

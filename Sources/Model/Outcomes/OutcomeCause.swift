@@ -42,7 +42,7 @@ extension OutcomeReason {
         case removed
     }
 
-    /// The preemption that ended the attempt, if one did; such attempts are not in the task's count.
+    /// The preemption that ended the attempt, if any; a preempted attempt is not counted.
     package var preempted: (task: TaskID, count: UInt32)? {
         if case .preempted(let task, let count, _) = cause { (task, count) } else { nil }
     }

@@ -26,7 +26,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         let head = bytes.prefix { $0 != 0 }
         let found = head.isEmpty ? nil : Cause(text: String(decoding: head, as: UTF8.self))
         self.bytes = bytes
-        // Released nodes do not recognize a skip that has fields.
+        // Like released nodes, do not parse a reason as a skipped run if it has extra fields.
         if case .skipped = found, head.count < bytes.count { cause = nil } else { cause = found }
     }
 
@@ -57,7 +57,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         if let members = outputs.failedMembers { add("m" + members.text) }
         if let error = outputs.failure { add("e" + Self.plain(error, Self.failureSizeBytesMax)) }
         let head = Self.plain(text, Self.sizeBytesMax - fields.count).utf8
-        // Each remark keeps room for its cause: a NUL and two letters.
+        // Reserve three bytes per remark for its cause: a NUL and two letters.
         let remarks = outputs.remarks.prefix(
             max(Self.sizeBytesMax - head.count - fields.count, 0) / 3)
         var reserved = 3 * remarks.count
@@ -119,9 +119,9 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
     }
 
-    /// In a rank's row, the token of the rank 0 claim that it ran under.
+    /// In a rank's row, the token of the rank 0 claim that the rank ran under.
     ///
-    /// The task's own outcome has the token if all ranks reported their ends for that claim.
+    /// The task's outcome also carries it if every rank reported its end under that claim.
     package var rankZero: FencingToken? {
         guard let field = fields.last(where: { $0.first == UInt8(ascii: "z") }) else { return nil }
         let parts = String(decoding: field.dropFirst(), as: UTF8.self).split(separator: ":")
@@ -130,14 +130,13 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return FencingToken(generation: generation, index: index)
     }
 
-    /// The array members' cancels that count; only in a stopped array's close, since
-    /// `FeatureLevel.release4`.
+    /// The members' cancels that count; only in a stopped array's outcome, since `release4`.
     package var cancels: FinalCancels? {
         fields.last { $0.first == UInt8(ascii: "k") }
             .flatMap { FinalCancels(text: String(decoding: $0.dropFirst(), as: UTF8.self)) }
     }
 
-    /// The attempt's GPUs, unless the text has left no room for them.
+    /// The attempt's GPU usage; `nil` also if it did not fit in the stored reason.
     package var gpus: GPUUsage? {
         fields.last { $0.first == UInt8(ascii: "g") }.flatMap {
             GPUUsage(field: String(decoding: $0.dropFirst(), as: UTF8.self))

@@ -1,7 +1,6 @@
-/// What rank 0 tells the other ranks about one attempt; a field of the task's record.
+/// Rank 0's announcement of an attempt's stage and nodes, stored in the task's record.
 ///
-/// Only rank 0 writes it, but any rank may move it to `stopping`. A later attempt's roster replaces an
-/// earlier one's, and so does a later stage.
+/// Only rank 0 writes it, but any rank may move it to `stopping`. A later attempt or stage wins.
 package struct Roster: Hashable, Sendable {
     /// How far the attempt has come.
     package enum Stage: UInt8, Hashable, Sendable {

@@ -16,11 +16,11 @@ package struct ScheduleSpec: Hashable, Sendable {
     package var zone: String
     /// Whether runs may overlap.
     package var overlap: Overlap
-    /// How late a run may start; `nil` for until the next one is due.
+    /// How late a run may start; if `nil`, until the next run is due.
     package var deadline: Duration?
     /// Run 1 is the first match after this local time; the node sets it at submission.
     package var start = LocalMinute(0)
-    /// From this time on, a match that a clock change repeats runs twice; `nil` for once.
+    /// After this time, a run in an hour that a clock change repeats runs twice; `nil` for never.
     ///
     /// The node sets it at submission. It needs `FeatureLevel.release3`.
     package var repeatsAfter: WallTime?

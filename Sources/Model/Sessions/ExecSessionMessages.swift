@@ -128,7 +128,7 @@ package struct ExecSessionOutput: Hashable, Sendable {
     /// The bytes.
     package var bytes: [UInt8]
 
-    /// Makes a run.
+    /// Makes a piece of output.
     package init(stream: LogStream, bytes: [UInt8]) {
         self.stream = stream
         self.bytes = bytes

@@ -38,7 +38,7 @@ package struct WriteQueue: Sendable {
 
     private enum Item {
         case write(Write)
-        /// Later writes were submitted after the core learned of this failure.
+        /// A queue marker: the writes after it were submitted once the core knew of this failure.
         case resume(UInt64)
     }
 
@@ -81,7 +81,7 @@ package struct WriteQueue: Sendable {
         waiting.removeFirst(taken)
         guard !batch.isEmpty else { return nil }
         if let failure, !mutation.isOn(.goesOnAfterFailure) {
-            // Each rejected batch is a new failure: writes resume once the last is reported.
+            // Each rejected batch is a new failure, which the core must see before writes resume.
             fail(failure.description)
             return .tell(answer(batch, self.failure))
         }

@@ -1,15 +1,15 @@
 /// The IDs of the most recently collected tasks.
 ///
-/// Birth dots record collection permanently, but a task accepted on both sides of a partition has
-/// two, and the returning side may know only the uncollected one. So the latest `countMax` tasks
-/// are also remembered by ID; the oldest is evicted first.
+/// Collection is recorded permanently by birth dot. But a task accepted on both sides of a
+/// partition has two dots, and only one may have been collected. So the latest `countMax` tasks are
+/// also remembered by ID; the oldest is evicted first.
 package struct CollectedTasks: Sendable {
     private var members: Set<TaskID> = []
     /// A ring buffer in order of arrival, starting at `oldest`.
     private var ring: [TaskID] = []
     private var oldest = 0
 
-    /// The most that are remembered: one mebibyte of a snapshot.
+    /// The most task IDs that are remembered; they take 1 MiB in a snapshot.
     package static let countMax = 65_536
 
     /// Makes an empty set.
@@ -30,7 +30,7 @@ package struct CollectedTasks: Sendable {
         oldest = (oldest + 1) % ring.count
     }
 
-    /// The oldest first.
+    /// The task IDs, oldest first.
     private var inOrder: [TaskID] { Array(ring[oldest...] + ring[..<oldest]) }
 }
 

@@ -10,8 +10,7 @@ package struct Dependency: Hashable, Sendable {
         case failure = 3
         /// The parent started or ended; for an array, every chunk did.
         case start = 4
-        /// The parent ended; each array member also needs the parent's member of the same index to
-        /// succeed.
+        /// The parent ended, and each array member's same-index member in the parent succeeded.
         case member = 5
 
         /// Whether a parent with this outcome lets the dependent start.

@@ -7,7 +7,7 @@ package struct Resources: Hashable, Sendable {
     /// Named resources, such as GPUs.
     package var counts: ResourceCounts
 
-    /// Nothing.
+    /// No resources.
     package static let zero = Resources(cpuMillis: 0, memoryBytes: 0)
 
     /// Makes an amount.

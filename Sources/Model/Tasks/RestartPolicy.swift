@@ -23,11 +23,11 @@ package enum PartitionPolicy: String, CaseIterable, Sendable {
 
 /// How an attempt ended, as far as the restart policy is concerned.
 package enum AttemptEnd: Hashable, Sendable {
-    /// With exit code zero.
+    /// The program exited with code zero.
     case success
-    /// With a failure of its own.
+    /// The task itself failed, rather than its node.
     case failure
-    /// Unknown, because the node was lost.
+    /// The result is unknown, because the node was lost.
     case loss
 }
 

@@ -57,7 +57,7 @@ struct SpecField: Sendable {
         flag(tag, property, is: true)
     }
 
-    /// A property with two values: the byte 1 stands for `set`, and the default is omitted.
+    /// A two-valued property: `set` is written as the byte 1, and the default is omitted.
     static func flag<Value: Equatable & Sendable>(
         _ tag: UInt64, _ property: Property<Value>, is set: Value
     ) -> SpecField {

@@ -9,7 +9,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var workingDirectory: String?
     /// Where the container's root file system comes from.
     package var rootfs: RootFilesystem = .host
-    /// What is reserved for the task, and its limit unless `unnamedLimits` says otherwise.
+    /// The task's reservation, which is also its limit except as listed in `unnamedLimits`.
     package var resources: Resources = .defaultRequest
     /// How many processes and threads the task may have, 1 or more; see `pidsLimit`.
     package var pidsMax: UInt32 = 512
@@ -36,7 +36,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var retention: Duration?
     /// The task's optional name, which need not be unique.
     package var name: String?
-    /// `KEY=VALUE` by which people find the task.
+    /// `KEY=VALUE` labels for finding the task.
     package var labels: [String] = []
     /// What the task finds in `/work`; `nil` when it has no such folder.
     package var files: TaskFiles?
@@ -64,7 +64,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var hasIndexArgument = false
     /// Whether `{}` is also replaced inside those arguments that have no white space.
     package var replacesInWords = false
-    /// The lists of an array's `Grid`.
+    /// The `NAME=VALUES` settings of an array's `Grid`.
     package var grid: [String] = []
     /// The tasks that it waits for.
     package var dependencies: [Dependency] = []
@@ -74,9 +74,9 @@ package struct TaskSpec: Hashable, Sendable {
     package var submitter: String?
     /// The task or array whose socket submitted this task; only used to explain waits.
     package var submittingTask: TaskID?
-    /// Whether the task has an API socket and a submitter above `user`, possibly via head jobs.
+    /// Whether the task has an API socket and its original submitter's role is above `user`.
     package var hasTrustedSubmitter = false
-    /// The task's Unix user for its node's files and network; the submitting node sets it.
+    /// The Unix user as which the task accesses node files and network; set at submission.
     package var account: UnixAccount?
     /// Tasks with a higher priority start first; within `priorities`.
     package var priority: Int32 = 0
@@ -86,7 +86,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var notBefore: WallTime?
     /// The record's role in a schedule; `nil` if it is not part of one.
     package var scheduleRole: ScheduleRole?
-    /// See `ranks`.
+    /// The storage of `ranks`.
     var boxedRanks: BoxedRankSpec?
     /// The container's process and isolation settings.
     package var options = ContainerOptions()

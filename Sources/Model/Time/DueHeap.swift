@@ -61,7 +61,7 @@ public struct DueHeap<Time: Comparable & Sendable, Item: Sendable>: Sendable {
 
     /// Removes the items for which `isWanted` is false.
     @inlinable public mutating func keep(where isWanted: (Item) -> Bool) {
-        // Sorted entries are a heap.
+        // A sorted array is a valid heap.
         entries = entries.filter { isWanted($0.item) }.sorted { $0.precedes($1) }
     }
 

@@ -3,7 +3,7 @@ package struct WallClock: Sendable {
     private let reading: WallTime
     private let readAt: Instant
 
-    /// Takes a reading.
+    /// Anchors the clock to a wall time read at `now`.
     package init(_ reading: WallTime, at now: Instant) {
         self.reading = reading
         readAt = now

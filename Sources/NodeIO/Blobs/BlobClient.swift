@@ -47,7 +47,7 @@ package final class BlobClient: Sendable {
         return try await run(body, on: connection, socket, destination)
     }
 
-    /// Whether a member answers a blob request on a new connection, as firewalls let old ones pass.
+    /// Whether a member answers a blob request on a new connection; old ones may bypass a firewall.
     package func canFetch(_ request: BlobRequest, from address: PeerAddress, of node: NodeID) async
         -> Bool
     {

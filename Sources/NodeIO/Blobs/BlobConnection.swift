@@ -1,11 +1,10 @@
 package import Model
 import NIOCore
 
-/// A connection on which one task asks a peer for blobs.
+/// A connection on which one async task asks a peer for blobs.
 ///
-/// Requests may be sent ahead of their replies, `requestsAheadMax` at most. Each reply is read with
-/// `nextReply`, and its bytes with `nextPiece`. The methods throw `BlobTransferError`. The caller
-/// verifies the bytes.
+/// Up to `requestsAheadMax` requests may be pipelined. Each reply is read with `nextReply`, and its
+/// bytes with `nextPiece`. The methods throw `BlobTransferError`. The caller verifies the bytes.
 package final class BlobConnection {
     /// How many requests may wait for their replies; they fit into any socket's buffer.
     package static let requestsAheadMax = 64

@@ -4,7 +4,7 @@ package import NIOCore
 package struct BlobLimits: Sendable {
     /// The most incoming connections; at the limit, the longest idle one is closed.
     package var incomingMax = 256
-    /// The most incoming connections per peer, which needs `transfersMax` at most.
+    /// The most incoming connections per peer; a peer needs at most `transfersMax`.
     package var incomingOfOneMax = 48
     /// The most transfers from peers at a time; each buffers less than 1 MiB.
     package var transfersMax = 32
@@ -35,7 +35,7 @@ package struct BlobLimits: Sendable {
 package struct BlobTransferError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The cause, as the end of a sentence.
     package let description: String
-    /// Whether this node has too many transfers, so that no other peer would do better.
+    /// Whether this node is at its own transfer limit, so trying another peer would not help.
     package let isBusy: Bool
 
     static let closed = BlobTransferError("the connection was closed")

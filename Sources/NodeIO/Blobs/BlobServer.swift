@@ -118,7 +118,7 @@ final class BlobServer: Sendable {
         }
     }
 
-    /// Registers a connection; returns a socket to close at the limit, possibly the new one.
+    /// Registers a connection; at the limit, returns a socket to close, possibly the new one.
     private func admit(_ peer: Peer) -> BlobSocket? {
         peers.withLock { peers in
             guard let all = peers?.values else { return peer.socket }
@@ -148,7 +148,7 @@ final class BlobServer: Sendable {
 
     private func serve(_ socket: BlobSocket, of peer: NodeID) async throws {
         let id = ObjectIdentifier(socket)
-        // Longer than the peer's idle timeout, so that it never reuses a closing connection.
+        // Wait longer than the peer's idle timeout, so the peer never reuses a closing connection.
         let patience = context.limits.idleTime + context.limits.stallTime
         while true {
             let bytes = try await socket.read(BlobRequest.sizeBytes, patience: patience)

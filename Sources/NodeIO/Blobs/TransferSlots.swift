@@ -4,8 +4,7 @@ import Synchronization
 package final class TransferSlots: Sendable {
     /// The right to run one transfer, until this object is released.
     ///
-    /// A response body that the server never writes is just released, so `deinit` must free the
-    /// slot.
+    /// `deinit` frees the slot, since the server may drop a response body unwritten.
     package final class Slot: Sendable {
         private let slots: TransferSlots
 

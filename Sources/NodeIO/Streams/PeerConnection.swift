@@ -11,7 +11,7 @@ import NIOSSL
 final class PeerConnection: @unchecked Sendable {
     struct Destination: Hashable {
         var address: PeerAddress
-        /// `.none` when any node will do.
+        /// The expected peer; `.none` accepts any node.
         var node: NodeID
     }
 
@@ -19,7 +19,7 @@ final class PeerConnection: @unchecked Sendable {
         case idle
         case connecting
         case open(any NIOCore.Channel)
-        /// The node could not be reached, and is left alone for a while.
+        /// The peer was unreachable; no reconnect is tried until the backoff ends.
         case backingOff
         case closed
     }
@@ -46,7 +46,7 @@ final class PeerConnection: @unchecked Sendable {
 
     /// The most queued bytes; further frames are dropped.
     static let waitingSizeBytesMax = 16 << 20
-    /// How long a peer that could not be reached is left alone.
+    /// How long to wait before reconnecting to an unreachable peer.
     static let backoff: TimeAmount = .milliseconds(100)
 
     init(

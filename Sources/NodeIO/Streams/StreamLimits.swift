@@ -18,8 +18,7 @@ package struct StreamLimits: Sendable {
     package var handshakeTime: TimeAmount = .seconds(3)
     /// The most connections from unauthenticated peers.
     package var unauthenticatedMax = 64
-    /// How long an unauthenticated peer may stay: enough to ask to join, and be answered by another
-    /// path.
+    /// The timeout for unauthenticated peers: enough to ask to join; the reply takes another path.
     package var unauthenticatedTime: TimeAmount = .seconds(10)
     /// How long sent data may stay unacknowledged before the connection is closed; the next frame
     /// opens another.

@@ -158,7 +158,7 @@ final class StreamListener: @unchecked Sendable {
 
     // MARK: Answers
 
-    /// Records a peer's listening address, so that only this connection is lent for replies.
+    /// Records a peer's listening address; replies to it then use only this connection.
     private func listens(at place: PeerAddress, _ node: NodeID, _ id: HandshakeLedger.ID) {
         let destination = PeerConnection.Destination(address: place, node: node)
         // The peer's older connection may have died unnoticed.
@@ -196,7 +196,7 @@ final class StreamListener: @unchecked Sendable {
         for id in silent.keys.sorted() { close(id, for: .silent) }
     }
 
-    /// Closes all connections concurrently, as a silent peer is slow; on the event loop.
+    /// Closes all connections in parallel, as unresponsive peers are slow; call on the event loop.
     func closeAll(on loop: any EventLoop) -> EventLoopFuture<Void> {
         let channels = connections.values.map(\.channel)
         return EventLoopFuture.andAllComplete(channels.map { $0.close() }, on: loop)

@@ -75,7 +75,7 @@ package final class Descriptor: @unchecked Sendable {
         _ = fcntl(number, F_SETFL, fcntl(number, F_GETFL) | O_NONBLOCK)
     }
 
-    /// Polls until a descriptor is ready, a signal or the deadline; returns the ready numbers.
+    /// Polls until a descriptor is ready, a signal arrives or time is up; returns the ready ones.
     package static func ready(
         reading: [Descriptor?], writing: [Descriptor?] = [],
         until deadline: ContinuousClock.Instant? = nil

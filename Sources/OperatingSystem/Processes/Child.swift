@@ -53,7 +53,7 @@ package struct ProcessEnd: Equatable, Sendable {
 
     /// Wraps a `waitpid` status.
     package init(status: Int32) { self.status = status }
-    /// Stands for an exit with this code.
+    /// Makes the status of a normal exit with this code.
     package init(code: Int32) { status = code << 8 }
 
     /// The signal that killed the process, if any.

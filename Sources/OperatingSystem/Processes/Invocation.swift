@@ -13,7 +13,7 @@ package struct Invocation {
     /// Which signals the child ignores; the values are those of `magpie_ignored`.
     package enum IgnoredSignals: UInt32 {
         case callers, nothing
-        /// The signals that are sent to terminate the caller's process group.
+        /// SIGINT, SIGQUIT, SIGHUP and SIGTERM, which may be sent to the caller's process group.
         case terminating
     }
 

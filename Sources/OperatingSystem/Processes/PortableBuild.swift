@@ -1,4 +1,4 @@
-/// The archive's or wheel's folder, which bundles what the Debian package gets from apt.
+/// The folder of an archive or wheel install, which bundles dependencies that apt would supply.
 ///
 /// `Scripts/lib/portable.sh` writes this layout.
 package struct PortableBuild: Sendable {
@@ -13,7 +13,7 @@ package struct PortableBuild: Sendable {
     /// The folder of crun, conmon and the other outside programs.
     var helpers: String { "\(folder)/helpers" }
 
-    /// Returns the host's `path`, which gets updates, or if it is missing, the bundled copy.
+    /// Returns `path` if the host has it, since that copy gets updates; else the bundled copy.
     package static func hostOrBundled(_ path: String) -> String {
         guard let current, !Files.exists(path), let name = path.split(separator: "/").last
         else { return path }
@@ -25,9 +25,9 @@ package struct PortableBuild: Sendable {
         current.map { Files.realPath(program).hasPrefix("\($0.helpers)/") } ?? false
     }
 
-    /// The variables that a runtime needs, also when a monitor starts it.
+    /// The variables that a bundled OCI runtime needs, even when conmon starts it.
     ///
-    /// crun runs from a copy in memory, so `$ORIGIN` cannot lead it to its libraries. Neither
+    /// crun runs from a copy in memory, so it cannot find its libraries through `$ORIGIN`. Neither
     /// containers nor hooks inherit its environment.
     package static func environment(for runtime: String) -> [String] {
         guard let current, contains(runtime) else { return [] }

@@ -17,7 +17,7 @@ package struct ProgramResult: Sendable {
     private static let witnessGrace: Duration = .milliseconds(500)
     /// A timeout only for hangs: a package manager may first download a large environment.
     private static let toolTimeMinutesMax = 60
-    /// The most output of a tool: some 130 bytes for each entry of the largest tree.
+    /// The output limit for a tool: about 130 bytes per entry of the largest file tree.
     private static let toolOutputSizeBytesMax = 256 << 20
     private static let lineSizeBytesMax = 1_000
 

@@ -82,7 +82,7 @@ package struct ClusterHealth: Hashable, Sendable {
         package let nodes: [String]
         /// The daemon's option in which nodes differ, without its dashes.
         package var option: String?
-        /// Whether peers report this problem about themselves, and this node does not have it.
+        /// Whether only peers have this problem, by their own reports.
         package var isPeersOwn = false
         /// The IDs of the affected tasks.
         package var tasks: [String]?
@@ -107,7 +107,7 @@ package struct ClusterHealth: Hashable, Sendable {
     package let reachableVoterCount: Int
     /// Whether the lock can grant claims, and a node would ask for them.
     package let canStartWork: Bool
-    /// Whether only this node is known to be out of touch with the lock.
+    /// Whether this node has no lease or is no member, so it can't tell whether work can start.
     private let isOutOfTouch: Bool
     /// All findings: failures first, most severe first.
     package let findings: [Finding]
@@ -177,7 +177,7 @@ extension NodeTrouble {
     }
 }
 
-/// What this target reads of `NodeConfiguration`.
+/// The part of `NodeConfiguration` that reports read.
 package protocol ReportSettings: SchedulingSettings, AdminSettings {
     var version: String { get }
     var admittedWarned: Int { get }

@@ -3,7 +3,7 @@ import Gossip
 import Messaging
 
 extension HealthChecks {
-    /// Flags mixed `--allow-host-network`: jobs submitted via a node with it cannot use the rest.
+    /// Reports nodes without `--allow-host-network`, which can't run jobs from nodes that have it.
     var mixedHostNetwork: Finding? {
         let all = workers.filter { $0.metadata.report != nil }
         let closed = all.filter { !NodeAbilities.allowsHostNetwork($0.metadata) }.map(\.name)

@@ -47,7 +47,7 @@ package struct HealthChecks {
         quorumLoss = QuorumLoss(diagnosing: lock, membership)
     }
 
-    /// A reachable member's own problems, without lock-wide ones; `nil` if it does not report them.
+    /// A reachable member's problems, except lock-wide ones; `nil` if it does not report problems.
     func troubles(of member: MemberInfo) -> [NodeTrouble]? {
         let all = member.id == id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
         return isLockWorking ? all : all?.filter { !$0.concernsLock }
@@ -168,7 +168,7 @@ package struct HealthChecks {
     private var deadNodes: Finding? {
         let dead = members.filter { $0.state == .dead && $0.metadata.drain?.isComplete != true }
         guard !dead.isEmpty else { return nil }
-        // From a minority, nodes that are working fine look dead.
+        // Without quorum, this node may be the one cut off, and healthy nodes look dead.
         guard hasQuorum else {
             return finding(
                 .nodeDead, dead, "\(subject(dead)) unreachable from \(configuration.name)",
@@ -294,7 +294,7 @@ package struct HealthChecks {
         }
     }
 
-    /// The remedy; while the lock is down, a node that lost its vote may hold the last copy.
+    /// A problem's remedy; with the lock down, a node that lost its vote may hold the last data.
     private func remedy(for trouble: NodeTrouble, on name: String) -> String? {
         guard trouble == .voteLost, !isLockWorking else { return trouble.remedy(on: name) }
         return

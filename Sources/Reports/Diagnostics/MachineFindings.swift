@@ -43,7 +43,7 @@ struct MachineFindings {
         }
     }
 
-    /// Describes a fault; `nil` for a link fault whose peer reports the cause itself.
+    /// Describes a fault; `nil` if it is a failure to reach a peer that reports the cause itself.
     private func predicate(_ fault: MachineFault, of member: MemberInfo) -> String? {
         let ranks = "\(Firewall.rankPorts.lowerBound)-\(Firewall.rankPorts.upperBound)/tcp"
         switch fault.kind {

@@ -140,7 +140,7 @@ package struct TaskStatus: Hashable, Sendable {
     package var gpus: GPUUsage?
     /// The last `TaskRecord.attemptsMax` attempts, oldest first.
     package var attempts: [AttemptStatus] = []
-    /// Why the task is in a lasting wait, if it is; `WaitReport.wait` describes any wait in full.
+    /// The reason for a long-lasting wait, if any; `WaitReport.wait` describes any wait in full.
     package var waitsFor: String?
     /// When the task was paused and when it will be dropped; for an array, one of its members.
     package var pause: PauseStatus?
@@ -150,7 +150,7 @@ package struct TaskStatus: Hashable, Sendable {
     package var completeAttempt: Int?
     /// How long the task is kept, and the state of its results.
     package var keeping = Keeping()
-    /// The newest checkpoint, kept after the task ends; a retry starts with its original's.
+    /// The newest checkpoint, kept after the task ends; a retry inherits the retried task's.
     package var checkpoint: Checkpoint?
     /// Why the last try to take a checkpoint failed, unless a later one has succeeded.
     package var checkpointWarning: CheckpointFailure?

@@ -6,7 +6,7 @@ import Model
 import Scheduling
 import Table
 
-/// Explains why a task is not running on each member, without claiming what this node can't know.
+/// Explains why each member is not running a task, stating only what this node can know.
 struct PlacementReport {
     /// How many nodes a sentence names.
     private static let namesMax = 4
@@ -71,7 +71,7 @@ struct PlacementReport {
                 .joined(separator: "; or "))
     }
 
-    /// Why a task that never ran may wait forever: only nodes of unknown eligibility remain.
+    /// The wait reason if a task never ran, and no node is confirmed to be eligible for it.
     var doubt: WaitReason? {
         guard record.state == .queued, record.latestAttempt == nil, arrayObstacle == nil else {
             return nil
@@ -157,7 +157,7 @@ struct PlacementReport {
     private func roomOrTurn(among candidates: [NodeStatus]) -> WaitReason {
         let open = candidates.filter { shortage(on: $0) == nil }
         let local = candidates.first { $0.id == node }
-        // Mention shortages that only this node can see: peers may have similar hidden ones.
+        // Mention a shortage here that peers can't see; they may have similar unreported ones.
         let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
         let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
         guard !open.isEmpty else {
@@ -345,7 +345,7 @@ struct PlacementReport {
     func obstacles(on member: NodeStatus) -> [Ineligibility] {
         let reasons = lasting(on: member)
         guard reasons != [.noTasks] else { return reasons }
-        // A node without a lease can't tell one node's trouble from that of the whole lock.
+        // Without a lease, this node can't tell a member's lock problem from a lock-wide outage.
         let passing = (troubles(of: member) ?? []).filter {
             $0.stopsWork && !$0.isShortage && (isLeaseHeld || !$0.concernsLock)
         }

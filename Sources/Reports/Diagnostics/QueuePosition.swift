@@ -22,12 +22,12 @@ struct QueuePosition {
     /// How many submitters the text names.
     private static let namesMax = 5
 
-    /// `nil` when the task is not waiting for its turn.
+    /// Finds what is ahead of `record`; `nil` if it is not waiting for its turn.
     init?(
         of record: TaskRecord, _ table: TaskTable, _ arrays: TaskArrays, _ gate: StartGate,
         _ holders: HolderIndex, _ membership: Membership
     ) {
-        /// Counts an array's queued members; its chunks' rows count as zero.
+        /// Counts 1 for a queued task, the queued members for an array, and 0 for a chunk.
         func waitingCount(_ record: TaskRecord) -> Int {
             guard record.state == .queued, !record.isCancelRequested, record.kind.owner == nil,
                 record.kind.hasState, !gate.holdsBack(record)

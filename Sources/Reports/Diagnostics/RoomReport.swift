@@ -45,7 +45,7 @@ struct RoomReport {
             timeLeft: timeUntilRoom(for: other, on: keepers))
     }
 
-    /// Adds to a queued task's wait that it was preempted, and when `members` will have room.
+    /// Adds a task's preemption, if any, to its wait reason, with the time until there is room.
     func addingPreemption(to wait: WaitReason, members: [NodeID]) -> WaitReason {
         guard let task = record.latestAttempt?.reason.preempted?.task else { return wait }
         var wait = wait.prefixed("preempted for \(task); ")
@@ -71,7 +71,7 @@ struct RoomReport {
     /// Whether a member keeps room for the task.
     func keepsRoom(_ node: NodeID) -> Bool { kept(on: node) == owner }
 
-    /// The other task for which a member keeps room, if this one neither outranks it nor fits beside it.
+    /// The task for which `node` keeps room, unless this task outranks it or fits beside it.
     func rival(on node: NodeID) -> TaskRecord? {
         guard let other = kept(on: node).flatMap(table.record), other.id != owner,
             other.state == .queued,

@@ -15,7 +15,7 @@ package import Table
 package struct TroubleWatch: Sendable {
     /// How long a node may lack a lease while the lock works, which is normal after a start.
     static let leaseGrace: Duration = .seconds(10)
-    /// How long a failed creation or refused duplicate is recent: twice the longest backoff.
+    /// How long a failed creation or rejected duplicate daemon counts: twice the longest backoff.
     static let recentSpan: Duration = .seconds(120)
     /// The minimum delay between an announcement and one that clears a problem.
     static let holdTime: Duration = .seconds(5)
@@ -114,7 +114,7 @@ package struct TroubleWatch: Sendable {
         }
     }
 
-    /// Whether the node has no lease, or only an earlier process's, under which it may not claim.
+    /// Whether the node has no lease, or only an earlier daemon's, which allows no new claims.
     private static func lacksUsableLease(
         _ lock: LockNode, _ lease: LeaseKeeper, _ lifecycle: Lifecycle, at now: Instant
     ) -> Bool { !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims }

@@ -21,7 +21,7 @@ package final class WaitReport {
     let dispatcher: Dispatcher
     let clock: NodeClock
     let takesWork: Bool
-    /// Whether all members keep unfetched results longer; one older member removes them for all.
+    /// Whether every member extends retention for unfetched results; one that doesn't deletes them.
     let isUpgraded: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
@@ -29,7 +29,7 @@ package final class WaitReport {
     let frozen: [ContainerID: Instant]
     /// The current time; `nil` to skip estimates of the time left.
     let now: Instant?
-    /// Why the lock grants nothing to anybody.
+    /// The reason for a cluster-wide lock outage, if any.
     let outage: WaitReason?
 
     /// Captures the node's state; without `now`, the report omits the time left.
@@ -113,7 +113,7 @@ package final class WaitReport {
         if let attempt = record.roster?.token, attempt == record.latestAttempt?.token {
             placement.rankHolders = ranks.context.claims(for: attempt, of: record).map { $0?.node }
         }
-        // Missing files cause the backoff, and each verdict already names them.
+        // Omit a backoff caused by missing files, since each verdict already names those.
         let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
         let limit = lowLimit(for: placement) ?? limitWait(of: placement)
         let shared = [dependencies(of: record).wait, limit, outage ?? delay]
@@ -160,7 +160,7 @@ package final class WaitReport {
             ?? outlook.reservation(of: record)
     }
 
-    /// An array's wait: for the node of its lowest open chunk, or else for its running members.
+    /// Why an array waits: its lowest open chunk's node is unreachable, or `--max-parallel`.
     private func arrayWait(of record: TaskRecord) -> WaitReason? {
         guard record.spec.array != nil, let array = dispatcher.arrays.report(record.id) else {
             return nil
@@ -184,7 +184,7 @@ package final class WaitReport {
             let holder = membership.member(attempt.node), !holder.state.isInReach
         else { return nil }
         let name = holder.name
-        // From a minority, nodes that are working fine look dead.
+        // Without quorum, this node may be the one cut off, and healthy nodes look dead.
         if let outage, outage.kind == .noQuorum {
             let pauses =
                 record.spec.onPartition == .pause && NodeAbilities.mayPause(holder.metadata)
@@ -256,7 +256,7 @@ package final class WaitReport {
             at: now.map(clock.wall.time))
     }
 
-    /// The wait for unknown eligibility; `nil` for a started array, which some node can run.
+    /// The wait reason if no node is confirmed eligible; `nil` for an array that has started.
     private func doubt(about record: TaskRecord, _ placement: PlacementReport) -> WaitReason? {
         dispatcher.arrays.state(of: record) == .queued ? placement.doubt : nil
     }
@@ -266,7 +266,7 @@ package final class WaitReport {
         guard let now, record.state == .queued, let attempt = record.latestAttempt else {
             return nil
         }
-        // Nodes with the lock's log know the delay. Others derive it from the holder's clock.
+        // Nodes with the lock's log know the delay; others estimate it from the attempt's end time.
         let length =
             attempt.started == nil
             ? RestartBackoff.delay(afterFailedCreation: attempt.token, of: record)

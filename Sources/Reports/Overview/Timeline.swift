@@ -113,7 +113,7 @@ package struct Timeline: Sendable {
         attempts.sort { $0.start < $1.start }
     }
 
-    /// The time after which no counted attempt is missing; `nil` when none is omitted.
+    /// The latest end among the omitted attempts, capped to the period; `nil` if there are none.
     package var completeSince: WallTime? {
         cutoff.map { min(WallTime(milliseconds: $0), query.period.upperBound) }
     }

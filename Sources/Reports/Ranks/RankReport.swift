@@ -42,7 +42,7 @@ package struct RankReport {
         }
     }
 
-    /// Flags an ended task whose checkpoint covers only rank 0, which 0.3.0 did not record.
+    /// Warns if an ended task's checkpoint covers only rank 0; release 0.3.0 stored no such remark.
     func remark(on task: TaskStatus) -> CheckpointRemark? {
         guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
         else { return nil }

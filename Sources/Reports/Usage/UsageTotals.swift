@@ -37,19 +37,19 @@ package struct UsagePeriod: Hashable, Sendable {
 package struct UsageTotals: Hashable, Sendable {
     /// How many tasks and members of arrays are in each state.
     package var counts: [TaskState: Int] = [:]
-    /// Reserved cores times run time; without a CPU limit, the CPU time if that is more.
+    /// Reserved cores times run time; an uncapped task counts its CPU time if that is higher.
     package var coreSeconds = 0.0
     /// Reserved cores times run time.
     package var reservedCoreSeconds = 0.0
     /// The measured CPU time of attempts that have ended.
     package var cpuSeconds = 0.0
-    /// Reserved memory times run time; without a memory limit, the peak if that is more.
+    /// Reserved memory times run time; an uncapped task counts its peak memory if that is higher.
     package var byteSeconds = 0.0
     /// Reserved memory times run time.
     package var reservedByteSeconds = 0.0
     /// For each countable resource, such as `gpu`, its count times run time.
     package var resourceSeconds: [String: Double] = [:]
-    /// How many attempts have no recorded end, and count up to their latest possible one.
+    /// How many attempts have no recorded end, and are counted until their latest possible end.
     package var estimatedAttempts = 0
     /// How many attempts are no longer kept, and count for nothing.
     package var missingAttempts = 0

@@ -181,8 +181,8 @@ extension BundleWriter {
 
     /// Resolves a task's root directory to its real path, and checks that it is allowed.
     ///
-    /// Root in a task can read everything in it. Pass the spec as submitted: an image later becomes
-    /// a directory that no task may name.
+    /// The task's root user can read all of that directory. Pass the spec as submitted: an image is
+    /// later resolved to a directory that would fail this check.
     func settleRoot(of wanted: TaskSpec) throws(ContainerFailure) -> TaskSpec {
         guard case .directory(let path) = wanted.rootfs else { return wanted }
         let real = Files.realPath(path)

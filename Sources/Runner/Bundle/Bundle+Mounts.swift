@@ -26,7 +26,7 @@ extension BundleWriter {
                 mount(target.target, "tmpfs", "tmpfs", ["nosuid", "nodev", "mode=1777"] + size))
         }
         for (index, volume) in spec.volumes.enumerated() {
-            // The launcher made submounts read-only: `rro` can fail for root on NFS.
+            // Avoid `rro`, which can fail for root on NFS; the launcher made submounts read-only.
             let options =
                 volume.isReadOnly ? ["rbind", "ro", "rprivate"] : ["rbind", "rw", "rslave"]
             mounts.append(

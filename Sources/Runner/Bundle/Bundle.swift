@@ -9,7 +9,7 @@ struct BundleWriter {
 
     /// When the whole machine runs out of memory, tasks without a reservation are killed first.
     private static let unreservedOOMScore = 1_000
-    /// How much `magpie-chunk` adds to its own score for each member, so that it outlives them.
+    /// How far each member's OOM score is above `magpie-chunk`'s, so that members die first.
     private static let memberOOMScoreLead = 100
 
     init(configuration: RunnerConfiguration, cgroups: Cgroups) throws(RunnerError) {
@@ -135,7 +135,7 @@ struct BundleWriter {
         if configuration.rootlessUser != nil {
             // Only root may attach a device filter.
             document.linux.resources?.devices = []
-            // The daemon user's groups are unmapped here, so they can only be kept all together.
+            // The daemon user's groups are unmapped here, so crun can keep only all or none.
             if plan.account.user.user == 0
                 || plan.devices.nodes.contains(where: { $0.openingGroup != nil })
             {
@@ -182,7 +182,7 @@ struct BundleWriter {
             Ulimit(kind: .core, soft: 0, hard: 0),
             Ulimit(kind: .nofile, soft: OpenFiles.atStart.soft, hard: OpenFiles.atStart.hard),
         ]
-        // RDMA pins its buffers.
+        // Raise the locked-memory limit for ranks, since RDMA pins its buffers.
         if spec.ranks != nil, case let most = Ulimit.Kind.memlock.own.hard {
             limits.append(Ulimit(kind: .memlock, soft: most, hard: most))
         }

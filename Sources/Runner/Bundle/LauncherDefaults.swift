@@ -20,7 +20,7 @@ enum LauncherDefaults {
         }
         return always + [
             "OMPI_MCA_orte_set_default_slots=\(cores)", "PRTE_MCA_prte_set_default_slots=\(cores)",
-            // A command that asks for more processes gets them, as on a machine with more cores.
+            // Allow more processes than slots, so commands written for larger machines still run.
             "OMPI_MCA_rmaps_base_oversubscribe=1",
             "PRTE_MCA_rmaps_default_mapping_policy=:oversubscribe",
         ]

@@ -34,7 +34,7 @@ struct ProgramFile {
             guard let word = words.first else {
                 return "\(program): no interpreter after #! (exec format error)"
             }
-            // env also keeps a CR in the name; other interpreters may ignore one in an option.
+            // Also check `env`'s argument for a CR; other interpreters may ignore one in an option.
             let isEnv = words.count == 2 && word.suffix(4).elementsEqual("/env".utf8)
             let name = isEnv && words[1].first != UInt8(ascii: "-") ? words[1] : word
             guard name.last != UInt8(ascii: "\r") else {
@@ -75,7 +75,7 @@ struct ElfHead {
         return "\(program): its dynamic loader \(loader) is not in the container"
     }
 
-    /// The program that the kernel starts in place of this one, if it is dynamically linked.
+    /// The path of the dynamic loader (ELF interpreter), if the program is dynamically linked.
     private var loader: String? {
         // Only little-endian files are parsed; others are left to the runtime.
         guard bytes.count > 64, bytes[5] == 1 else { return nil }
@@ -104,7 +104,7 @@ struct ElfHead {
         return bytes[offset..<offset + size].reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// PT_INTERP.
+    /// The program header type `PT_INTERP`.
     private static let loaderHeader: UInt64 = 3
 
     #if arch(arm64)

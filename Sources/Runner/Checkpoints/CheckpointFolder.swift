@@ -28,7 +28,7 @@ struct CheckpointFolder: Sendable {
     private var cache: UploadCache { UploadCache(path: "\(records)/cache") }
 
     private static let liveSyncMarker = "desk"
-    /// Written after the tree in `rollbackFile` if it is the ranks' merged checkpoint.
+    /// The marker after the digest in `rollbackFile` if the tree is the ranks' merged checkpoint.
     private static let mergedWord = "merged"
 
     private static func records(of work: WorkFolder) -> String { "\(work.directory)/checkpoint" }
@@ -62,7 +62,7 @@ struct CheckpointFolder: Sendable {
     /// Whether live sync also stores the rest of `/work`.
     var hasLiveSync: Bool { scope.hasLiveSync }
 
-    /// The named folders of a live-sync task, which must be consistent as a whole; `nil` if none.
+    /// The user-named folders of a live-sync task, which need a consistent copy; `nil` if none.
     var namedPart: CheckpointFolder? {
         scope.refusedPart.map { named in
             var part = self
@@ -76,7 +76,7 @@ struct CheckpointFolder: Sendable {
 
     // MARK: Before the task runs
 
-    /// Records the folders of a container whose `/work` is complete.
+    /// Records a container's checkpoint folders, once its `/work` is fully set up.
     static func record(_ spec: CheckpointSpec, in work: WorkFolder, mountPoint: String)
         throws(RunnerError)
     {
@@ -162,7 +162,7 @@ struct CheckpointFolder: Sendable {
         tree.map { Files.text(storedFile) == "\(version) \($0)" } ?? false
     }
 
-    /// The tree that `remember` has noted.
+    /// The tree last recorded by `remember`.
     var lastTree: BlobDigest? {
         Files.text(storedFile)?.split(separator: " ").last.flatMap { BlobDigest(String($0)) }
     }

@@ -84,7 +84,7 @@ struct CheckpointUnpacker {
         else { throw Files.failure("set the mode of", "\(entry.path)") }
     }
 
-    /// The full path under `top`, or its first parent that is not a directory.
+    /// Resolves `path` under `top`, stopping at the first ancestor that is not a directory.
     private static func end(of path: TreePath, in top: String) -> (place: [UInt8], isReached: Bool)
     {
         let whole = place(of: path, in: top)

@@ -41,7 +41,7 @@ final class CheckpointWatch: @unchecked Sendable {
     private let activity: FolderActivity
     /// The journal of moves in the folder; only for a rank.
     private let journal: FolderJournal?
-    /// Replaces `activity` for a live-sync task.
+    /// The watcher used instead of `activity` for a live-sync task.
     private let liveSync: LiveSyncWatch?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
@@ -71,7 +71,7 @@ final class CheckpointWatch: @unchecked Sendable {
     func store(previous: BlobDigest?, isPart: Bool = false, _ answer: @escaping Answer) {
         queue.async { [self] in
             guard !isClosed, request == nil else { return answer(Self.abandoned) }
-            // A file opened just now counts as a log only after a whole interval.
+            // Wait a whole interval: a new file takes that long to be recognized as a log file.
             let due = ContinuousClock.now + folder.interval + Self.quietTimeMax
             request = Request(previous: previous, isPart: isPart, due: due, answer: answer)
             tick()
@@ -182,7 +182,7 @@ final class CheckpointWatch: @unchecked Sendable {
             guard look.quietTime >= quietTime else {
                 return .wait(changing, atLeast: quietTime - look.quietTime)
             }
-            // The folder may be being replaced; a part read now would mark everything deleted.
+            // The program may be replacing the folder; reading now would mark all files deleted.
             if request.isPart, look.survey.finding == .missing {
                 return .wait(CheckpointFailure(.empty), atLeast: .seconds(1))
             }
