@@ -31,7 +31,7 @@ extension Node {
     /// The join tokens that this node has issued and that have not expired.
     package func tokens(at now: Instant) -> [TokenStatus] { membership.tokenStatuses(at: now) }
 
-    /// Whether this node is rootless, as are all members that run tasks on the host network.
+    /// Whether this node and all members that run host-network tasks are rootless.
     package var isHostNetworkRootless: Bool {
         !configuration.hasUsersToGive
             && !membership.members.contains {
@@ -108,7 +108,7 @@ extension Node {
             ?? (table.record(id).map { $0.outcome != nil && table.hasRankResults(of: $0) } == true)
     }
 
-    /// A task's newest attempt, when the node with the output of this earlier one is unreachable.
+    /// A task's newest attempt, if `token` is an earlier one whose node is unreachable.
     package func attempt(afterLost token: FencingToken, of id: TaskID) -> FencingToken? {
         guard let newest = table.record(id)?.latestAttempt?.token, newest > token,
             let lost = table.attempt(ContainerID(task: id, token: token)), lost.node != self.id,

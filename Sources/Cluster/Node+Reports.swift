@@ -23,7 +23,7 @@ extension Node {
         return ClusterHealth(checks)
     }
 
-    /// The results that nobody has fetched, whose copies are yet to be counted.
+    /// A census of unfetched results; their copies are not counted yet.
     package var resultCensus: ResultCensus {
         ResultCensus(table, content.trees.index.awaitedFiles, membership)
     }

@@ -251,7 +251,7 @@ package struct Node: Sendable {
         }
     }
 
-    /// Allocates, schedules and advertises by the new devices; running containers keep theirs.
+    /// Updates the node's capacity and devices; running containers keep their devices.
     private mutating func devicesChanged(_ offer: DeviceOffer) {
         configuration.capacity.counts = offer.counts
         configuration.devices = offer.devices

@@ -24,7 +24,7 @@ package enum Action: TargetAction {
     case checkpointCopied(ContainerID, copies: Int)
     /// Record in the table that results were fetched, discarded or removed.
     indirect case markResults(ResultMarking)
-    /// Note in the table that this node keeps an attempt's folder, or has ceased to.
+    /// Record in the table that this node keeps, or no longer keeps, an attempt's folder.
     indirect case noteFolder(TaskID, KeptFolders.Entry)
     /// Tell a client which members store a tree.
     case replyHolders(RequestID, [NodeID])
@@ -33,7 +33,7 @@ package enum Action: TargetAction {
 /// The timers of the components for file trees.
 package enum ContentTimer: Sendable {
     case trees(TreeService.Timer)
-    /// A query for a snapshot is to be repeated, or has taken too long.
+    /// Time to resend a snapshot query, or to fail it.
     case snapshot(SnapshotID)
     /// The timeout of a query for the members' store usage.
     case survey(UInt64)

@@ -101,7 +101,7 @@ package struct FeatureGate: Sendable {
         return [.persist([.put(.identity, key: Self.pauseKey, value: [1])])]
     }
 
-    /// The lock has forgotten a member at this node's request.
+    /// Records and broadcasts that the lock forgot an older member at this node's request.
     package mutating func forget(_ node: NodeID) -> [Action] {
         guard isEnabled, let member = older.first(where: { $0.id == node }) else { return [] }
         let message = BlobMessage.forgotten(node, incarnation: member.incarnation)
@@ -109,7 +109,7 @@ package struct FeatureGate: Sendable {
             + peers.map { .send(blobs: message, to: $0) }
     }
 
-    /// A peer says that an older member was forgotten.
+    /// Records a peer's report that an older member was forgotten.
     package mutating func learnForgotten(_ node: NodeID, incarnation: UInt64) -> [Action] {
         guard older.contains(where: { $0.id == node }), forgotten[node] ?? 0 < incarnation
         else { return [] }

@@ -2,7 +2,7 @@ import EmbeddedFiles
 
 /// The description of the HTTP API that the daemon serves.
 package enum APIDescription {
-    /// The properties of `Spec` and `NewSpec` in `openapi.json` that stand for `TaskOption.all`.
+    /// Maps the placeholders in `openapi.json` to the properties of `TaskOption.all`.
     private static let placeholders = [
         #""TASK_OPTIONS": {}"#: TaskOption.all.map(\.schemaProperty),
         #""REQUEST_OPTIONS": {}"#: TaskOption.all.map(\.requestProperty),

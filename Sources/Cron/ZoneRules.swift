@@ -51,7 +51,7 @@ package struct ZoneRules: Hashable, Sendable {
     /// When a local time is due: the first time that clocks show it, or jump over it.
     package func instant(of minute: LocalMinute) -> WallTime { instant(of: minute, since: 0) }
 
-    /// When a due time occurs; a repeat unknown to these rules maps to the first occurrence.
+    /// The instant of a due time; a repeat that this zone lacks maps to the first occurrence.
     package func instant(of due: DueTime) -> WallTime {
         instant(of: due.minute, since: due.isRepeat ? fold(containing: due.minute)?.index ?? 0 : 0)
     }

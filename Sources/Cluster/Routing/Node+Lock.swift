@@ -29,7 +29,7 @@ extension Node {
             content.trees.setInTouch(true, at: now)
             sessionOpened(keeping: kept)
             perform(executor.lease.leaseExtended(until: leaseEnd, executor.supervisor))
-            // If the session kept a forfeited claim, its container's end no longer triggers this.
+            // Needed if the session kept a forfeited claim whose container has already ended.
             openSessionIfSafe()
         case .leaseExtended(let session, let leaseEnd):
             content.trees.setInTouch(true, at: now)
@@ -104,7 +104,7 @@ extension Node {
         case .closed(let outcome, let token): recordOutcome(outcome, of: task, token)
         case .collected:
             dispatcher.scheduler.withdraw(task)
-            // The task's birth dot may be unknown to this node.
+            // This node may not know the dot of the task's submission.
             let event = dispatcher.arrays.collectedInLock(task, wall: wallTime, at: now)
             table(event)
         }
@@ -196,7 +196,7 @@ extension Node {
         perform(ReleasedClaims.dropped(claim, table, membership, lock))
     }
 
-    /// Frees a forgotten node's tasks, and broadcasts that, since peers rarely retry those claims.
+    /// Frees a forgotten node's tasks, and tells the peers, which rarely retry such claims.
     private mutating func forgotten(_ node: NodeID) {
         perform(content.features.forget(node))
         let tasks = dispatcher.scheduler.holders.tasks(of: node)

@@ -110,7 +110,7 @@ extension Node {
         perform(dispatcher.limits.peersChanged(content.features.peers(with: .release3), at: now))
     }
 
-    /// The lowest feature level that may join; it includes limits, which older nodes would ignore.
+    /// The lowest feature level that may join; limits raise it, as older nodes ignore them.
     var requiredFeatures: FeatureLevel {
         let needed = max(
             dispatcher.ledger.limits.isInForce ? .release3 : .initial,

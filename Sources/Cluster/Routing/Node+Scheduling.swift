@@ -54,7 +54,7 @@ extension Node {
             if record.isCancelRequested || dispatcher.arrays.isCanceled(record) {
                 supervisor(.end(claim, because: .canceled))
             }
-            // Even if the task looks queued: a duplicate of this node may have reported it lost.
+            // Withdraw even if it looks queued: a duplicate node may have reported it lost.
             if executor.supervisor.answersFor(claim) { return dispatcher.scheduler.withdraw(task) }
             if let row = executor.lease.lostAttempt(of: record) {
                 return table(.writeAttempt(task, row))

@@ -63,7 +63,7 @@ package struct NodeConfiguration: ReportSettings {
     package var advertise: PeerAddress
     /// What tasks may use of this machine.
     package var capacity: Resources
-    /// The devices behind some of the capacity's counts, one for each unit.
+    /// The devices that back the counted resources in `capacity`, one per unit.
     package var devices: [Device] = []
     /// The machine's current faults, the most severe first.
     package var faults: [MachineFault] = []

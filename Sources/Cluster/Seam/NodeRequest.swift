@@ -57,11 +57,11 @@ package enum NodeRequest: Sendable {
     /// Name a complete image in this node's store, or remove a name (`nil`); answered by `accepted`
     /// once that is on this node's disk.
     case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64, by: ImageAuthor? = nil)
-    /// Wait until a second node has this name and its image on disk; answered by `imageCopies`, also
-    /// when no node in reach makes progress with it.
+    /// Wait until a second node has this name and its image on disk; answered by `imageCopies`,
+    /// also if the copy stalls.
     case copyImage(ImageName)
-    /// Have other nodes store a tree that is stored here; answered by `treeCopies`, also when no
-    /// reachable node makes progress with it.
+    /// Have other nodes store a tree that is stored here; answered by `treeCopies`, also if the
+    /// copy stalls.
     case copyTree(BlobDigest, ack: AckLevel)
     /// Find other nodes that store a tree; answered by `treeHolders`.
     case locateTree(BlobDigest)
@@ -74,7 +74,7 @@ package enum NodeRequest: Sendable {
     case stores
     /// Store a running task's files as they are now, on its node; answered by `snapshot`.
     case snapshot(TaskID, path: String?)
-    /// Have a node serve a kept folder's files in place; answered by `snapshot`.
+    /// Have a node serve a kept folder's files without storing them; answered by `snapshot`.
     indirect case lend(ContainerID, holder: NodeID, path: String?)
     /// Drain a member, resume it, or query its progress; answered by `drain` once the change is on
     /// that member's disk.

@@ -22,7 +22,7 @@ package enum Observation: Sendable {
     case stageEnded(AttemptStage, ContainerID, Duration)
     /// The node's lease ended before it was renewed: its containers are paused or killed.
     case leaseLapsed(SessionID)
-    /// The node holds a lease until then.
+    /// The node's lease is valid until this time.
     case leaseExtended(SessionID, until: Instant)
     /// The lock's leader has changed or was re-elected; `nil` while there is none.
     ///

@@ -6,7 +6,7 @@
 # Saves the container's initial variables, and has mpirun use the job's slots and the script's variables.
 describe_nodes() {
     local _node _slots _name
-    # /bin/sh drops other names, such as those of exported functions, so they must always be sent.
+    # Save only plain names. /bin/sh drops others, such as exported functions, so those are always sent.
     grep -az '^[A-Za-z0-9_]*=' /proc/$$/environ | LC_ALL=C sort -z >"$MAGPIE_SLURM_DIR/variables"
     for _node in "${!_hosts[@]}"; do
         _slots=$(((${SLURM_NTASKS:-$MAGPIE_NODES} + MAGPIE_NODES - 1 - _node) / MAGPIE_NODES))

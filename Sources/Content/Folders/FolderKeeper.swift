@@ -5,7 +5,7 @@ package import Table
 /// Decides when to delete the folder of an ended attempt from this node's disk (decision 115).
 ///
 /// It is deleted only once its files are stored, discarded by their owner or expired, or the disk
-/// is full. The task's record notes that the folder is here, and the reason before it is deleted.
+/// is full. The task's record lists the folder, and gets the reason before the deletion.
 package struct FolderKeeper: Sendable {
     private struct Entry: Sendable {
         let folder: KeptFolder
@@ -46,7 +46,7 @@ package struct FolderKeeper: Sendable {
         changed.insert(task)
     }
 
-    /// A task's record has changed, is on disk, or is gone.
+    /// Flags a task's folders for review: its record changed, became durable, or is gone.
     package mutating func taskChanged(_ task: TaskID, _ table: TaskTable) {
         guard count > 0 else { return }
         if entries[task] != nil { changed.insert(task) }
@@ -98,7 +98,7 @@ package struct FolderKeeper: Sendable {
             return table.isStoring(id.task) && !table.isRefused(id.task) ? [] : drop(id)
         }
         guard !table.isGivenUp(record) else {
-            // Mark the chunk's row too, since only its array's page records the discard.
+            // Mark the chunk's row too: so far only its array's page has the discard.
             let marks: [Action] = [.markResults(ResultMarking(.discarded, of: id.task))]
             return [.noteFolder(id.task, .init(folder, .discarded))]
                 + (record.kind.isFolded ? marks : [])
@@ -106,7 +106,7 @@ package struct FolderKeeper: Sendable {
         return noted == nil ? [.noteFolder(id.task, .init(folder, .kept))] : []
     }
 
-    /// Whether the folder is stored as a tree that its task names; others expire in an hour.
+    /// Whether the folder is stored as a tree that its task names; unnamed trees expire.
     private func isStored(_ folder: KeptFolder, in record: TaskRecord?, _ trees: TreeService)
         -> Bool
     {

@@ -27,7 +27,7 @@ struct FolderShortage: Sendable {
 
     init(timing: BlobTiming) { self.timing = timing }
 
-    /// After a failed write, a full disk evicts without delay.
+    /// Records a failed write, after which a full disk causes eviction without delay.
     mutating func writeFailed() { hasWriteFailed = true }
 
     /// The folders to evict now; `folders` is iterated only during a shortage.
@@ -40,7 +40,7 @@ struct FolderShortage: Sendable {
         fullSince = lacking > 0 || lacksInodes ? fullSince ?? now : nil
         shortSince = room.workingShortage > 0 || lacksInodes ? shortSince ?? now : nil
         let isFull = fullSince.map { hasWriteFailed || now - $0 >= timing.fullDiskWait } ?? false
-        // Wait first: a task that suddenly fills the disk is stopped within this time.
+        // Delay eviction: a task that suddenly fills the disk is stopped within this time.
         let isShort = isFull || shortSince.map { now - $0 >= timing.shortageWait / 2 } ?? false
         hasWriteFailed = false
         guard count > 0, isShort || count > Self.countMax else { return [] }
@@ -61,7 +61,7 @@ struct FolderShortage: Sendable {
             chosenCount = max(chosenCount, ofSpare.count, ofAll.count)
         }
         let chosen = ranked.prefix(max(chosenCount, 0)).map(\.1)
-        // Deleting takes time, and the disk shows the room only afterwards.
+        // Restart the delays: freed space shows only after the deletion has finished.
         if !chosen.isEmpty { (shortSince, fullSince) = (nil, nil) }
         return chosen
     }

@@ -68,10 +68,10 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// What a name stands for; `nil` when it was never given.
     subscript(name: ImageName) -> ImageEntry? { entries[name] }
 
-    /// The row of the image that a name means; `nil` when it means none.
+    /// The row of the image that a name refers to; `nil` if there is none.
     ///
-    /// The name's own spelling comes first: earlier versions kept `x` and `docker.io/library/x`
-    /// apart. `NAME@DIGEST` also means the image with that digest, whatever it is called.
+    /// The exact spelling is tried first: earlier versions kept `x` and `docker.io/library/x`
+    /// apart. `NAME@DIGEST` also matches the image with that digest, whatever it is called.
     package func resolve(_ name: ImageName) -> Row? {
         if let entry = entries[name], entry.digest != nil { return Row(name: name, entry: entry) }
         let others = liveSpellings(of: name).compactMap { spelling in

@@ -7,7 +7,7 @@ package enum ImageEvent {
     case peers([NodeID])
     case received([UInt8], from: NodeID)
     case store(ImageStoreEvent)
-    /// A name is given to an image of this node's store, or taken away.
+    /// Name an image in this node's store, or remove a name.
     case name(
         RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime,
         by: ImageAuthor? = nil)
@@ -102,7 +102,7 @@ package struct ImageReplica: Sendable {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
-            // Sync names now: a node that lacks one pulls from a registry, and replaces an import.
+            // Sync names now, or a node that lacks one would pull over an imported image.
             perform(names.peersChanged(peers), emit: emit)
             abandonSilentSources(at: now)
             expectUpkeep(at: now)

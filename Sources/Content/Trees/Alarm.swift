@@ -1,6 +1,6 @@
 import Model
 
-/// One recurring deadline of a part of `TreeService`, on top of timers that can't be canceled.
+/// A resettable deadline for a `TreeService` component, built on uncancelable timers.
 struct Alarm: Sendable {
     private let timer: TreeService.Timer
     private var due: Instant?

@@ -12,7 +12,7 @@ package enum BlobMessage: Equatable {
     case keep(UInt64, KeepRequest)
     /// The sender's progress with a `keep`; also sent unsolicited when the fetch ends.
     case kept(UInt64, KeepState, receivedBytes: UInt64)
-    /// Store the files of a container of yours; repeated until it is answered.
+    /// Snapshot the files of the receiver's container; resent until answered.
     case snapshotQuery(SnapshotID, ContainerID, path: String?)
     /// The snapshot, or why there is none; `nil` while it is being taken.
     case snapshotAnswer(SnapshotID, Result<FileTree, Refusal>?)
@@ -28,13 +28,13 @@ package enum BlobMessage: Equatable {
     /// How full is your store? Only for nodes with `FeatureLevel.release5`.
     case storeQuery(UInt64)
     case storeAnswer(UInt64, StoreUse)
-    /// The same as `snapshotQuery` for a kept folder. Only for nodes with `FeatureLevel.release6`.
+    /// Like `snapshotQuery`, for a kept folder. Only for nodes with `FeatureLevel.release6`.
     case lendQuery(SnapshotID, ContainerID, path: String?)
 
     /// A tree that a peer is asked to keep.
     package struct KeepRequest: Equatable, Sendable {
         var tree: BlobDigest
-        /// The space that it takes on the sender's disk.
+        /// The space that the tree takes on the sender's disk.
         var diskBytes: UInt64
         /// Whether an unfinished task needs the tree; others are kept only in spare room.
         var isUrgent: Bool

@@ -24,7 +24,7 @@ package enum BlobCommand: Hashable, Sendable {
     case fetch(BlobRoot, from: BlobPeer)
     /// Like `fetch`, for a result that no client has fetched; the default budget does not limit it.
     case fetchResult(BlobDigest, from: BlobPeer)
-    /// Remove trees, except those that were stored again since: their serial has changed.
+    /// Remove trees, unless a changed serial shows that they were stored again since.
     ///
     /// Followed by `usage` once the space is free.
     case drop([StoredTree])
@@ -36,9 +36,9 @@ package enum BlobCommand: Hashable, Sendable {
     ///
     /// Must come before the container's `remove` or `removeLayer`. It can be repeated after a restart.
     case storeOutputs(ContainerID, TaskFiles?)
-    /// Store files of a container as they are now; answered by `snapshotTaken`.
+    /// Store a container's current files; answered by `snapshotTaken`.
     ///
-    /// With a path, relative to `/work`: all that is at or below it. Without: the outputs so far.
+    /// Stores everything at or below `path` in `/work`, or without a path, the outputs so far.
     case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
     /// Like `snapshot` for a kept folder, but uses no space: blobs are made as they are read.
     case lend(SnapshotID, ContainerID, TaskFiles, path: String?)

@@ -2,9 +2,9 @@ package import Model
 
 /// How long a node waits for, and keeps, file trees.
 package struct BlobTiming: Hashable, Sendable {
-    /// How long a tree that no task names is kept: its task may still be on its way.
+    /// How long an unreferenced tree is kept, since its task may not have arrived yet.
     package let unnamedGrace: Duration
-    /// How long a tree that was just stored or promised is kept when the store is nearly full.
+    /// How long a tree is safe from eviction after it was stored, or promised to a peer.
     package let evictionGrace: Duration
     /// How long a disk shortage must last before the last copy of an unfetched result is evicted.
     ///

@@ -17,11 +17,11 @@ package struct FetchQueue: Sendable {
     struct Fetch: Sendable {
         /// Whether a task or a client waits for the fetch; otherwise it only makes a replica.
         fileprivate(set) var isNeeded: Bool
-        /// The peer that it is being read from.
+        /// The peer that is currently being read from.
         fileprivate(set) var source: NodeID?
-        /// The peers that it was read from, the current one included.
+        /// The peers tried so far, including the current one.
         fileprivate(set) var tried: [NodeID] = []
-        /// Whether it waits for its turn.
+        /// Whether the fetch is queued.
         fileprivate(set) var isWaiting = false
         /// Why the last source failed.
         fileprivate(set) var problem = FetchQueue.noHolder

@@ -3,7 +3,7 @@ import Table
 
 /// Rank 0's checkpoint request to another rank; resent until answered.
 package struct PartQuery: Equatable, Sendable {
-    /// The round.
+    /// The checkpoint round.
     package var round: UInt64
     /// The rank's container.
     package var container: ContainerID

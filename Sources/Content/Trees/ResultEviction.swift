@@ -11,7 +11,7 @@ struct ResultEviction: Sendable {
     /// Last copies whose removal is being recorded in their tasks.
     private struct Removal: Sendable {
         var trees: [BlobDigest]
-        /// The table change count that must be durable first; `nil` until the marks are made.
+        /// The table's change count that must be durable before removal; `nil` until recorded.
         var changeCount: UInt64?
     }
 
@@ -26,7 +26,7 @@ struct ResultEviction: Sendable {
     private var shortSince: Instant?
     /// The trees offered to peers and not yet answered.
     private var handing: Set<BlobDigest> = []
-    /// The trees that were offered in this shortage, and how many of them had no known partner.
+    /// The trees offered to peers in this shortage, and how many had no known replica.
     private var offered: (trees: Set<BlobDigest>, unsharedCount: Int) = ([], 0)
     private var removal: Removal?
 
@@ -78,7 +78,7 @@ struct ResultEviction: Sendable {
         handing.remove(tree) != nil && isPromised
     }
 
-    /// Tries to promise a peer to keep a stored tree, cancelling its eviction here.
+    /// Returns whether this node commits to keeping a tree for a peer, cancelling its eviction.
     ///
     /// If two nodes hand a tree to each other, the first in rendezvous order keeps it.
     mutating func promises(_ tree: BlobDigest, to peer: NodeID) -> Bool {

@@ -138,7 +138,7 @@ package struct Snapshots: Sendable {
                     : "does not answer; try again later")
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
-        // An older node cannot lend, so it snapshots the files if it has them and the space.
+        // An older node lacks `lendQuery`; a plain snapshot works if it has the space.
         let message: BlobMessage =
             query.isLending && holder.metadata.features >= .release6
             ? .lendQuery(id, query.container, path: query.path)

@@ -55,7 +55,7 @@ package struct StoreRoom: Sendable {
     package internal(set) var budgetBytes: UInt64?
     /// The disk's state; `nil` until reported, or if the file system reports no size.
     package internal(set) var disk: DiskRoom?
-    /// The sum of the unfetched trees, which may share blobs.
+    /// The summed sizes of the unfetched trees; shared blobs count repeatedly.
     var unfetchedSum: UInt64 = 0
 
     /// The space that unfetched results take.
@@ -105,7 +105,7 @@ package struct StoreRoom: Sendable {
         return max(isNearlyFull ? budgetedBytes - share(StoreRoom.lowPercent) : 0, diskExcessBytes)
     }
 
-    /// The excess due to low disk space alone; it starts before unfetched results are at risk.
+    /// The bytes to evict for low disk space; nonzero before unfetched results are at risk.
     var diskExcessBytes: UInt64 {
         guard let disk, usedBytes >= disk.significantBytes else { return 0 }
         let working = working(disk, unfetchedBytes)

@@ -151,7 +151,7 @@ package struct TreeCopies: Sendable {
         return added.map { .send(blobs: .keep(id, wait.request), to: $0) }
     }
 
-    /// Orders the peers; large uploads and checkpoints go to the same ones, to share blobs.
+    /// Orders the peers; large uploads and checkpoints prefer fixed peers, to share blobs.
     private func ranked(_ peers: [NodeID], for wait: Wait) -> [NodeID] {
         let hasVersions =
             switch wait.owner {

@@ -35,7 +35,7 @@ package struct TreeIndex: Sendable {
         let owner: TaskID
         /// The chunk number, if the record is a chunk.
         let chunk: Int?
-        /// The number of the result page that is this record, or holds this chunk's marks.
+        /// The number of the result page: this record's own, or the one with this chunk's marks.
         let page: Int?
         let references: [TreeReference]
         /// The submitter of the owning task.
@@ -62,7 +62,7 @@ package struct TreeIndex: Sendable {
     private var release4Tasks: Set<TaskID> = []
     /// How often each submitter's records name each tree.
     private var claims: [Claim: Int32] = [:]
-    /// The arrays whose result pages arrived first, so their submitter is still unknown.
+    /// The arrays whose result pages arrived before their record, so have no submitter yet.
     private var unclaimed: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
     /// The trees whose unfetched status changed since `takeRerated`.
@@ -159,8 +159,8 @@ package struct TreeIndex: Sendable {
 
     /// Removes a collected record; returns the trees that are no longer referenced.
     ///
-    /// Repair sends `collected` before records, so a chunk may be removed before its result page
-    /// arrives.
+    /// Anti-entropy sends `collected` before records, so a chunk may be removed before its result
+    /// page arrives.
     mutating func remove(_ task: TaskID, _ table: TaskTable) -> [BlobDigest] {
         tasksWithFiles.remove(task)
         arraysAndDependents.remove(task)

@@ -78,7 +78,7 @@ struct TreeReference: Equatable, Sendable {
         }
     }
 
-    /// Sets each demand; logs, marks and earlier attempts' files stay while a result is awaited.
+    /// Sets each reference's `demand`; logs, marks and old attempts follow the task's results.
     private static func rate(_ found: [Found], by results: [KeptResult]) -> [Found] {
         guard !results.isEmpty else { return found }
         let isAwaited = results.contains(where: \.fate.isAwaited)

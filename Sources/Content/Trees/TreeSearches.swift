@@ -29,7 +29,7 @@ package struct TreeSearches: Sendable {
 
     private struct Search: Sendable {
         var findings: Findings
-        /// The trees that need two holders.
+        /// The trees for which two holders must be found.
         let twice: Set<BlobDigest>
         /// The peers that are excluded, or were asked for every tree that is still missing.
         var covered: Set<NodeID>

@@ -76,7 +76,7 @@ package struct HostReport: Codable, Sendable {
     package var build: BuildStamp?
     /// Whether a daemon has the data open.
     package var isRunning = false
-    /// Whether `up` has set the node up.
+    /// Whether `client cluster up` has set the node up.
     package var isManaged = false
     /// Whether the node runs the agent's build, under the host's best service manager.
     package var isCurrent = false

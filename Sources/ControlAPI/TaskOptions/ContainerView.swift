@@ -2,7 +2,7 @@ import Model
 
 /// The container's options as the API takes and shows them; absent fields take their defaults.
 ///
-/// Each property has a row in `options`.
+/// Each property has an entry in `options`.
 package struct ContainerView: Hashable, Sendable {
     /// `USER[:GROUP]`, names or numbers.
     package var user: String?

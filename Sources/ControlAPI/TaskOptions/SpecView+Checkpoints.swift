@@ -85,7 +85,7 @@ extension TaskSpec {
         set { checkpoint = newValue.map { CheckpointSpec(folder: $0) } }
     }
 
-    /// A folder that is named twice counts once.
+    /// The additional checkpoint folders, without duplicates.
     fileprivate var moreCheckpointFolders: [String] {
         get { Array((checkpoint?.folders ?? []).dropFirst()) }
         set {

@@ -90,7 +90,7 @@ package struct TaskOption: Sendable {
             do throws(InvalidInput) {
                 spec[keyPath: property] = try type.read(value)
             } catch {
-                // An option that is an object may name one of its own fields.
+                // Errors of an object-valued option may already name a subfield.
                 throw error.field?.hasPrefix("\(key).") == true
                     ? error : InvalidInput(field: key, error.cause)
             }
@@ -110,7 +110,7 @@ package struct TaskOption: Sendable {
             key, flag, view: field, spec: property, type: optional, help: help, apiHelp: apiHelp)
     }
 
-    /// The row of a property of `SpecView`; traps if there is none.
+    /// The option for a property of `SpecView`; traps if there is none.
     package static func of(_ field: PartialKeyPath<SpecView>) -> TaskOption {
         guard let option = all.first(where: { $0.field == field }) else {
             preconditionFailure("\(field) has no row in TaskOption.all")

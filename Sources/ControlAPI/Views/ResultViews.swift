@@ -1,6 +1,6 @@
 /// The status of a task's results: its outputs, and its last checkpoint unless it completed.
 package struct ResultsView: Codable, Hashable, Sendable {
-    /// The first state that any result has: unfetched, removed, outdated, discarded, fetched.
+    /// The first of these that any result has: unfetched, removed, outdated, discarded, fetched.
     package var state: ResultState
     /// All results; each chunk and each rank has its own.
     package var total: Amount

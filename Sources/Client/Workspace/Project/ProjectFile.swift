@@ -10,7 +10,7 @@ package struct ProjectFile: Sendable {
     /// The file's name.
     package static let name = "magpie.toml"
 
-    /// The values of the task's own options, as the command line would have them.
+    /// The values of the task options by name, in command-line syntax.
     package private(set) var options: [String: [String]] = [:]
     /// The items of `env`: `NAME` or `NAME=VALUE`.
     package private(set) var variables: [String] = []

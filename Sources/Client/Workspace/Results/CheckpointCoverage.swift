@@ -4,16 +4,16 @@ import Model
 
 /// The paths that a task's checkpoints carry from one attempt to the next.
 ///
-/// With `--checkpoint .` that is all but the ignored ones. The rules are not at hand, so a path that
-/// the newest checkpoint lacks counts as deleted, unless the trees show that its folder has ignored
-/// files, or may be ignored itself.
+/// `--checkpoint .` covers all but ignored paths. The ignore rules are not available here, so a
+/// path that the newest checkpoint lacks counts as deleted (and so covered), unless the trees show
+/// that its folder has ignored files or may itself be ignored.
 struct CheckpointCoverage {
     private let folders: [TreePath]
     private var saved: Set<TreePath> = []
-    /// The folders that hold outputs which the checkpoint lacks.
+    /// The folders with output files that the checkpoint lacks, so were ignored.
     private var ignoring: Set<ArraySlice<UInt8>> = []
 
-    /// Reads the trees, if the folders do not tell; blocks.
+    /// Reads the trees only for `--checkpoint .`; blocks.
     init(
         of checkpoint: CheckpointView, outputs: [BlobDigest],
         sourceOf: (BlobDigest) -> any BlobSource

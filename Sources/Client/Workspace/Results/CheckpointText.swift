@@ -2,16 +2,16 @@ import Console
 package import ControlAPI
 package import Model
 
-/// The words in which the client tells of checkpoints.
+/// Formats messages about checkpoints.
 package enum CheckpointText {
-    /// Such as `2027-01-31 22:00:00 (3m ago)`; the node's measure of the age outranks this clock.
+    /// Such as `2027-01-31 22:00:00 (3m ago)`; the age is by the node's clock, if known.
     package static func time(of checkpoint: CheckpointView, now: WallTime) -> String {
         let time = WallTime(api: checkpoint.time) ?? now
         let age = checkpoint.ageSeconds.map { .seconds(min(max($0, 0), 1e9)) } ?? (now - time)
         return "\(ClockZone.local.text(time)) (\(DurationText.rough(age)) ago)"
     }
 
-    /// Where an attempt began.
+    /// Says which checkpoint an attempt started from, if any.
     static func start(_ began: AttemptStartView) -> String {
         let place =
             began.checkpoint.map { "from the checkpoint of \(ClockZone.local.text($0))" }

@@ -3,15 +3,15 @@ import Console
 package import ControlAPI
 import Model
 
-/// Prints what nodes say about the results of a task or of an array's chunks, each sentence once.
+/// Prints the nodes' notices about a task's or an array's results, without duplicates.
 package struct FileNotices {
     private var shown: Set<String> = []
     private var hasRemarks = false
 
-    /// How many are printed; the chunks of an array tend to say the same.
+    /// The maximum number of notices printed; an array's chunks tend to have similar ones.
     private static let shownMax = 5
 
-    /// Begins with none shown.
+    /// Creates a printer that has shown nothing yet.
     package init() {}
 
     /// Prints the notices and remarks of one task.
@@ -25,14 +25,14 @@ package struct FileNotices {
         }
     }
 
-    /// Prints the notices of some chunks that are new.
+    /// Prints the chunks' notices that were not shown yet.
     package mutating func show(_ chunks: [ChunkView]) {
         hasRemarks = hasRemarks || chunks.contains { $0.outputs?.remarks != nil }
         for notice in chunks.flatMap({ $0.outputs?.notices ?? [] })
         where shown.count < Self.shownMax && shown.insert(notice).inserted { Output.notice(notice) }
     }
 
-    /// Prints the remarks of those chunks, one of each cause, once an attached array has ended.
+    /// Prints an attached array's remarks, one per cause, after it has ended.
     package func showRemarks(of array: String, _ connection: Connection, hasFiles: Bool) async {
         guard hasRemarks else { return }
         let view = try? await connection.task(array)
@@ -43,7 +43,7 @@ package struct FileNotices {
 }
 
 extension TaskView {
-    /// One remark of each cause; that some ranks have no results is ordinary.
+    /// One remark per cause; "no results" is omitted if another rank has results.
     package var remarks: [RemarkView] {
         guard let ranks else { return outputs?.remarks ?? [] }
         let isEmpty = { (remark: RemarkView) in remark.cause == OutputRemark.Cause.noResult.rawValue
@@ -67,7 +67,7 @@ extension TaskView {
 }
 
 extension RemarkView {
-    /// Whether an attached run prints it; its download has lines of its own for the others.
+    /// Whether an attached run prints the remark; its download already reports the rest.
     fileprivate func isNews(hasFiles: Bool) -> Bool {
         switch OutputRemark.Cause(rawValue: cause) {
         case .deletedInputs: false

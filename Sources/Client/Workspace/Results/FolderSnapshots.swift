@@ -3,10 +3,10 @@ import Console
 import ControlAPI
 import FileTrees
 
-/// Has nodes turn a `/work` folder that is still on their disk into a tree that can be downloaded.
+/// Asks nodes to snapshot a `/work` folder on their disk as a downloadable tree.
 struct FolderSnapshots {
     private let task: String
-    /// Only the files that this path may select are read; empty for all.
+    /// Limits the snapshot to files that this path or glob may match; empty for all.
     private let path: String
     private let connection: Connection
 
@@ -19,7 +19,7 @@ struct FolderSnapshots {
 
     /// The current files of a running task or rank, or its outputs if it ends meanwhile.
     ///
-    /// A task without ranks that ends is read again into `view`.
+    /// If the snapshot of a task without ranks fails, `view` is refreshed.
     func ofRunning(_ part: ResultPart, in view: inout TaskView) async throws -> ResultPart {
         var part = ResultPart(writer: part.writer)
         let begin = ContinuousClock.now
@@ -36,14 +36,14 @@ struct FolderSnapshots {
                 }
                 if mayBeEnding, ContinuousClock.now - begin < Self.endingMax { continue }
                 guard part.writer == .task else { return lacking(part, error.message, error) }
-                // Its node may be gone, and a checkpoint of all of `/work` then stands in.
+                // The node may be down; the caller then uses the checkpoint of all of `/work`.
                 guard mayBeEnding, now.checkpoint?.coversWork == true else { throw error }
                 return part
             }
         }
     }
 
-    /// The part with the files that its node keeps without storing them; any other part as it is.
+    /// Fills an unstored part with a snapshot of its folder; returns other parts unchanged.
     func borrowing(_ part: ResultPart) async throws -> ResultPart {
         guard let outputs = part.unstored else { return part }
         if let kept = outputs.kept, !kept.isThere {
@@ -76,7 +76,7 @@ struct FolderSnapshots {
         return part
     }
 
-    /// A rank or chunk whose snapshot has failed; a path that only the others have is no loss.
+    /// The part for a failed snapshot of a rank or chunk; a missing `path` is not a loss.
     private func lacking(_ part: ResultPart, _ cause: String, _ error: ServerError?) -> ResultPart {
         let isAbsent = error?.code == .notFound && !path.isEmpty
         return ResultPart(writer: part.writer, loss: isAbsent ? nil : cause)

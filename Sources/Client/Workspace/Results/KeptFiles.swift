@@ -4,9 +4,9 @@ package import ControlAPI
 import FileTrees
 import Model
 
-/// The words for files that a node keeps without storing them.
+/// Messages about files that remain in a node's folder and were not stored.
 extension KeptFilesView {
-    /// Where they are or why they are gone, to follow "its files".
+    /// Where the files are or why they are gone, as text that follows "its files".
     package var whereabouts: String {
         switch state {
         case _ where isThere: "are on \(node), \(UsageText.bytes(sizeBytes))"
@@ -28,7 +28,7 @@ extension ResultPart {
         }
         guard hasMarks else { return }
         var marks = try CheckpointMarks(in: manifest, from: source)
-        // The node has applied only the part of a path before its first wildcard.
+        // The node filtered only by the path up to its first wildcard; apply the rest here.
         if case .path(let text) = request, let path = try? TreePath(text),
             DownloadGlobs.literalStart(of: path) != path
         {
@@ -43,12 +43,12 @@ extension ResultPart {
 }
 
 extension TaskView {
-    /// The nodes that have yet to say which files an ended task has left there.
+    /// The nodes that have not yet reported which files an ended task left on them.
     package var unreportedNodes: String? {
         results?.unreported?.abridged
     }
 
-    /// Says so, with the command for later.
+    /// A notice that `unreportedNodes` may have files, with the command to get them later.
     package var unreportedText: String? {
         unreportedNodes.map {
             "task \(id) may have left files on \($0), out of reach when it ended; to get them "
@@ -56,19 +56,19 @@ extension TaskView {
         }
     }
 
-    /// Where the files are that could not be stored, and how to get them; it ends a sentence.
+    /// The end of a message: where the unstored files are, and how to get them.
     package func rescueText(to folder: String = ".") -> String {
         let hint = "; to get them, run: \(FileReturn.command(for: id, to: folder))"
         if let kept = outputs?.kept {
             return "; they \(kept.whereabouts)" + (kept.isThere ? hint : "")
         }
-        // A task that was stopped for filling the disk has none, and an older node names none.
+        // Older nodes do not report kept files; a task that filled the disk leaves none.
         return state == .complete || array != nil && results?.isAwaited == true ? hint : ""
     }
 }
 
 extension KeptFilesView {
-    /// Names partial files that are not being copied, with the command for them.
+    /// A notice about partial files that are not being copied, and how to get them.
     func mention(of task: String) -> String? {
         guard isThere else { return nil }
         let arguments = StoppedAttempts.copyArguments(ofAttempt: attempt, of: task)
@@ -81,7 +81,7 @@ extension OutputsView {
     /// Says that the files were not stored, and why.
     var unstoredCause: String { "they were not stored" + (error.map { ": \($0)" } ?? "") }
 
-    /// The same with where they are, and the command that gets them.
+    /// `unstoredCause`, plus where the files are and the command that gets them.
     func unstoredText(command: String) -> String {
         guard let kept else { return unstoredCause }
         return "\(unstoredCause); they \(kept.whereabouts)"

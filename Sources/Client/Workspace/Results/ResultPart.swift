@@ -17,7 +17,7 @@ package struct ResultPart: Sendable {
     var files: TreeView?
     /// The tree that lists deleted and unchanged inputs.
     var marks: TreeView?
-    /// Why the writer's own files cannot be had.
+    /// Why the writer's files are unavailable.
     var loss: String?
     var omission = PathOmission()
     /// The outputs, if their node has not stored them; `files` is then a snapshot of its folder.
@@ -40,7 +40,7 @@ package struct ResultPart: Sendable {
         }
     }
 
-    /// The number of the rank or chunk, and the indices that name its files' other versions.
+    /// The rank's or chunk's number, and the indices used to name conflicting files.
     var share: (number: Int, indices: String)? {
         switch writer {
         case .task: nil
@@ -97,7 +97,7 @@ extension ResultPart {
 
 /// The entries of a tree that a download leaves out, because another tree has their right version.
 struct PathOmission: Sendable {
-    /// These folders, with everything in them.
+    /// The folders that are omitted with all their contents.
     var folders: [TreePath] = []
     var files: Set<TreePath> = []
 
@@ -130,7 +130,7 @@ extension [ResultPart] {
     }
 }
 
-/// Counts the parts that could not be copied, and words a line for each of the first few.
+/// Counts the parts that could not be copied, and formats a line for the first few.
 struct MissingParts {
     private(set) var count = 0
     private var noun = "chunks"
@@ -143,7 +143,7 @@ struct MissingParts {
         return count <= Self.namedMax ? "the files of \(part.label) are missing: \(cause)" : nil
     }
 
-    /// The line for the parts that got none.
+    /// One line that counts the missing parts beyond `namedMax`.
     var summary: String? {
         guard count > Self.namedMax else { return nil }
         return "the files of \(count - Self.namedMax) more \(noun) are missing"

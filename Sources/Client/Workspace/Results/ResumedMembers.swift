@@ -13,12 +13,12 @@ package struct ResumedMembers {
     /// How many members are named; the others are counted.
     private static let shownMax = 3
 
-    /// Begins with no findings.
+    /// Creates a finder for the array, with no findings yet.
     package init(of array: TaskView, _ api: BlobAPI) {
         (self.array, self.api) = (array, api)
     }
 
-    /// Looks at members that have just ended, while their earlier attempts are still kept.
+    /// Checks members that have just ended, before their earlier attempts are collected.
     package mutating func note(_ chunks: [ChunkView]) async {
         for chunk in chunks where chunk.attempt != nil && mayHaveCheckpoints {
             let id = "\(array.id)_\(chunk.indices)"

@@ -3,14 +3,16 @@ import Console
 import ControlAPI
 import Model
 
-/// The chunks whose files are the outputs of a retry: its own, after those of the arrays before it.
+/// The chunks that make up a retry's outputs: the earlier arrays', then its own.
 struct RetryChunks: Sendable {
     /// The chunks that have files or have lost them, in the order in which they are merged.
     private(set) var chunks: [ChunkView] = []
     /// Whether an earlier array is no longer kept.
     private(set) var isIncomplete = false
 
-    /// Reads the chunks, of earlier arrays those with a complete member, and reports arrays that are gone.
+    /// Reads the retry's chunks, and earlier arrays' chunks that have a complete member.
+    ///
+    /// Prints a notice for each earlier array that is gone.
     init(_ retry: TaskView, _ connection: Connection) async throws {
         for array in retry.array?.retryOf ?? [] {
             var feed = ChunkFeed(of: array, connection)
@@ -39,7 +41,7 @@ struct RetryChunks: Sendable {
             .sorted { $0.number < $1.number }
     }
 
-    /// For the tree of each chunk whose failed members ran again, the trees of those runs.
+    /// Maps the tree of each chunk whose failed members were retried to the retries' trees.
     func replacements() throws -> [BlobDigest: [BlobDigest]] {
         let files = try chunks.compactMap { chunk -> ChunkFiles? in
             guard let tree = try chunk.outputs?.files?.tree().digest else { return nil }

@@ -8,11 +8,11 @@ import Model
 ///
 /// An attempt that resumes has only the checkpoint, and does not do that work again.
 package struct StoppedAttempts: Sendable {
-    /// What is missing of one attempt.
+    /// The files of one attempt that the outputs lack.
     package struct Finding: Equatable, Sendable {
-        /// A whole clause.
+        /// The description, as a complete clause.
         package var text: String
-        /// The attempt from which `cp` gets it; `nil` if it is gone.
+        /// The attempt from which `client cp` can get the files; `nil` if they are gone.
         package var attempt: Int?
 
         /// Describes a finding.
@@ -34,15 +34,15 @@ package struct StoppedAttempts: Sendable {
     let task: TaskView
     /// Only files at or below this path count.
     let path: TreePath
-    /// How long the trees are read; an attempt that is not compared by then is named as a whole.
+    /// The timeout for comparing trees; later attempts are reported without file names.
     let waitMax: Duration
 
-    /// Takes a task with the outputs of all its attempts.
+    /// Creates a finder; `task` must include the outputs of all its attempts.
     package init(
         api: BlobAPI, task: TaskView, path: TreePath = .root, waitMax: Duration = .seconds(20)
     ) { (self.api, self.task, self.path, self.waitMax) = (api, task, path, waitMax) }
 
-    /// The arguments with which `client cp` gets an attempt's files, apart from the newer ones.
+    /// The `client cp` arguments that copy an attempt's files to a folder of their own.
     package static func copyArguments(ofAttempt attempt: Int, of task: String) -> [String] {
         ["--attempt", "\(attempt)", "\(task):", "attempt-\(attempt)/"]
     }
@@ -52,7 +52,7 @@ package struct StoppedAttempts: Sendable {
         await findings().map { $0.line(of: task.id, on: member) }
     }
 
-    /// Oldest first; empty if nothing is missing.
+    /// Lists what the outputs lack, oldest first; empty if nothing is missing.
     package func findings() async -> [Finding] {
         guard let checkpoint = task.checkpoint else { return [] }
         let deadline = ContinuousClock.now + waitMax
@@ -84,12 +84,12 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// The files of a desk whose last changes the checkpoints that are still kept have left out.
+    /// Finds live-synced files whose last changes are missing from the kept checkpoints.
     func unfinished() async -> [Finding] {
         guard task.spec?.desk == true, path.isRoot else { return [] }
         var findings: [Finding] = []
         for case let checkpoint? in [task.previousCheckpoint, task.checkpoint] {
-            // The outputs have the files of the last attempt as it left them.
+            // Skip the last attempt: the outputs have its final files.
             guard
                 let attempt = task.attempts.dropLast().last(where: { $0.token == checkpoint.token }
                 ),
@@ -106,11 +106,11 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// The attempts whose progress was kept, and whose files were not.
+    /// Findings for attempts whose checkpoint was resumed, but whose other files are missing.
     private var losses: [Finding] {
         guard path.isRoot else { return [] }
         var findings: [Finding] = []
-        // An older node collects a member's row soon, and its result has only the last attempt.
+        // Older nodes soon collect a member's row, and then know only its last attempt.
         if let first = task.attempts.first, first.attempt > 1, first.outputs != nil,
             first.began.map({ $0.checkpoint != nil }) ?? (task.member != nil)
         {
@@ -135,7 +135,7 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// Names the files of some trees that neither the outputs nor the checkpoint stand for; blocks.
+    /// Names the files in `trees` that neither the outputs nor the checkpoint cover; blocks.
     private func missingFiles(
         of trees: [TreeView], in outputs: [TreeView], _ checkpoint: CheckpointView,
         until deadline: ContinuousClock.Instant

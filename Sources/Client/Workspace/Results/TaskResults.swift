@@ -13,7 +13,7 @@ struct TaskResults {
         var path = ""
         var checkpoint: String?
         var attempt, rank: Int?
-        /// The `--download` patterns of an attached run, which takes only what is stored; else `nil`.
+        /// The `--download` patterns of an attached run, which takes no snapshots; else `nil`.
         var runPatterns: [String]?
     }
 
@@ -27,7 +27,7 @@ struct TaskResults {
     private let choice: Choice
     private let api: BlobAPI
     private let snapshots: FolderSnapshots
-    /// The checkpoint that is the only part.
+    /// The checkpoint being copied, if it is the only part.
     private var checkpoint: CheckpointView?
 
     /// - Throws: `ClientFailure` that says why the task has no files.
@@ -51,7 +51,7 @@ struct TaskResults {
         }
     }
 
-    /// Hands over all parts; an array's come in batches, as the node lists its ended chunks.
+    /// Passes all parts to `handle`; an array's come in batches of ended chunks.
     func forEachBatch(_ handle: ([ResultPart]) async throws -> Void) async throws {
         guard task.array != nil else { return try await handle(parts) }
         let replacements = try retry?.replacements() ?? [:]
@@ -114,14 +114,14 @@ struct TaskResults {
     }
 
     private mutating func takeAttempt(_ number: Int) async throws {
-        // An attempt's checkpoint folder is stale, so it comes only if the path lies in it.
+        // An attempt's checkpoint folder is stale, so copy it only if the path lies in it.
         let path = try TreePath(choice.path)
         let stale = task.checkpointFolders.filter { !$0.contains(path) }
         for (rank, outputs) in try task.outputs(ofAttempt: number, api.connection).enumerated()
         where choice.rank ?? rank == rank {
             var part = ResultPart(task.ranks == nil ? .task : .rank(rank), outputs)
             if outputs.kept != nil {
-                // A kept folder is newer than any checkpoint of its attempt, so it comes whole.
+                // A kept folder is newer than its attempt's checkpoints, so copy all of it.
                 part.loss = outputs.attemptLoss
                 parts.append(try await snapshots.borrowing(part))
                 continue
@@ -146,7 +146,7 @@ struct TaskResults {
             parts[index] = try await snapshots.ofRunning(parts[index], in: &task)
         }
         let checkpoint = choice.rank ?? 0 == 0 ? task.checkpoint : nil
-        // A checkpoint is whole, and the partial files of an attempt may not be.
+        // Prefer a checkpoint to an attempt's partial files, which may be half-written.
         if isCopy, checkpoint == nil || parts.contains(where: { $0.unstored?.error != nil }) {
             for index in parts.indices {
                 parts[index] = try await snapshots.borrowing(parts[index])
@@ -166,7 +166,7 @@ struct TaskResults {
             return false
         }
         if let patterns = choice.runPatterns { return patterns.isEmpty && task.state != .complete }
-        // With `--checkpoint .`, files that a reachable folder lacks were deleted or not asked for.
+        // Under `--checkpoint .`, empty results mean that files were deleted or not requested.
         let isCurrent =
             checkpoint.coversWork && part.files == nil && part.loss == nil
             && (task.state == .complete || task.state == .running && part.writer != .task)
@@ -192,10 +192,10 @@ struct TaskResults {
         return "was lost before its files were stored; run it again"
     }
 
-    /// Takes the checkpoint folders from one tree, if the task's checkpoint is that of all ranks.
+    /// Takes the checkpoint folders from one tree, if the checkpoint merges all ranks.
     ///
-    /// A rank's own folder may have stale and half-written files. The merged folder is among rank 0's
-    /// outputs once the task has ended.
+    /// A rank's own folder may have stale and half-written files. The merged folder is among rank
+    /// 0's outputs once the task has ended.
     private mutating func takeMergedFolders() async throws {
         guard let newest = task.checkpoint, task.setAside != nil, !task.lacksFinalCheckpoint,
             task.checkpointRemark?.cause != CheckpointRemark.Cause.rankZeroOnly.rawValue

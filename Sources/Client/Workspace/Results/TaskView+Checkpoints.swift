@@ -10,7 +10,7 @@ extension CheckpointView {
     /// Whether it was taken with `--checkpoint .`.
     var coversWork: Bool { paths.contains(.root) }
 
-    /// What its tree has besides the user's files: the marks of deleted inputs.
+    /// The paths to omit from the tree: `.magpie`, which records deleted inputs.
     var marks: PathOmission {
         PathOmission(folders: coversWork ? [try? TreePath(".magpie")].compactMap { $0 } : [])
     }
@@ -31,7 +31,7 @@ extension TaskView {
     /// Whether the task completed, but its last checkpoint is behind its outputs.
     var lacksFinalCheckpoint: Bool { state == .complete && checkpointWarning != nil }
 
-    /// The newest checkpoint, if a path lies in one of its folders and the outputs are no better.
+    /// The newest checkpoint, if it covers `path` and the stored outputs are not newer.
     func checkpoint(holding path: String) throws -> CheckpointView? {
         let path = try TreePath(path)
         if lacksFinalCheckpoint, spec?.files?.download == nil, let outputs,
@@ -64,7 +64,7 @@ extension TaskView {
                 + "\(names.isEmpty ? "none" : names); see: client status \(id)")
     }
 
-    /// What the attempt that `--attempt` names has left, with an entry for each rank.
+    /// The outputs of the attempt that `--attempt` names, one entry per rank.
     func outputs(ofAttempt number: Int, _ connection: Connection) throws(ClientFailure)
         -> [OutputsView]
     {

@@ -4,8 +4,8 @@ import OperatingSystem
 
 /// Keeps a folder of `.pyc` files that is packed in place of an installed folder's own.
 ///
-/// A task cannot write them, so it would recompile at every start what the installer did not. The
-/// user's own files change whenever Python runs locally, which would make a new tree each time.
+/// A task cannot write `.pyc` files, so it would recompile missing ones at every start. The local
+/// ones change whenever Python runs, which would make a new tree each time.
 enum Bytecode {
     /// Copies the `.pyc` files that are valid, compiles the others, and removes what is left over.
     ///

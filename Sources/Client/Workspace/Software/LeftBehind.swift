@@ -8,7 +8,7 @@ import OperatingSystem
 
 /// Names the local file or variable that a failed task lacked, and the option that sends it.
 ///
-/// It reports only what the task's last output says was not found, and this machine had.
+/// It reports only items that exist locally and that the task's last output calls not found.
 package struct LeftBehind: Sendable {
     let plan: UploadPlan
     /// The absolute path of the folder that the task was submitted from.
@@ -49,7 +49,7 @@ package struct LeftBehind: Sendable {
         Output.notice(option.flatMap { TypedCommand.current?.example(adding: [$0]) })
     }
 
-    /// A hint and an option for a task's output; `nanoseconds` is the submission time since 1970.
+    /// The hint and option for a task's output; `nanoseconds` is the Unix time of submission.
     func cure(for output: String, since nanoseconds: Int64) -> (text: String, option: String?)? {
         if output.contains("not a git repository"), let top = plan.project?.outerRepository {
             return (
@@ -184,7 +184,7 @@ package struct LeftBehind: Sendable {
                 < nanoseconds
     }
 
-    /// How to send an absolute path; `nil` if the task has it.
+    /// The name to show and the option that sends an absolute path; `nil` if already sent.
     private func option(for path: String) -> (thing: String, option: String)? {
         guard let real = LocalPath(path).resolved, plan.software?.sends(real) != true
         else { return nil }

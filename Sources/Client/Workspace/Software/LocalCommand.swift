@@ -82,7 +82,7 @@ package struct LocalCommand {
         (programs + mentioned).contains { Self.interpreters.contains(LocalPath($0).name ?? "") }
     }
 
-    /// The word that a wrapper such as `mpirun` starts, if that is the relative path of a program.
+    /// The first argument of a wrapper such as `mpirun` that is a program's relative path.
     static func wrappedProgram(of command: [String], in folder: String) -> String? {
         guard wrappers.contains(command.first.flatMap { LocalPath($0).name } ?? "")
         else { return nil }

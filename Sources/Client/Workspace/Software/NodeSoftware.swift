@@ -8,7 +8,7 @@ package enum NodeSoftware {
     /// Path prefixes that every task can see, if its node has them.
     private static let usualStarts = ["/usr/", "/opt/rocm", "/opt/cuda", "/opt/intel/oneapi/"]
 
-    /// Whether the shell may use a `--software-dir`, so that the cluster must be asked for them.
+    /// Whether the shell may use a `--software-dir`; only then is the cluster queried.
     static func mayBeUsed(by shell: [String: String]) -> Bool {
         shell["LOADEDMODULES"]?.isEmpty == false
             || (shell["PATH"] ?? "").fields(separatedBy: ":").contains { entry in

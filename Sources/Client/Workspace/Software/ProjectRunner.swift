@@ -10,7 +10,7 @@ struct ProjectRunner {
     let command: [String]
     /// The shell's variables after the tool has activated the environment.
     let variables: [String: String]
-    /// The settings that the tool has added, apart from those that activation gives.
+    /// The variables that the tool added or changed, except `ownNames`, as `KEY=VALUE`.
     let settings: [String]
     let notice: String
 

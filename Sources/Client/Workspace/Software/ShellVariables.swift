@@ -46,7 +46,7 @@ struct ShellVariables: Sendable {
         func isSent(_ cache: String) -> Bool {
             let path = LocalPath(cache, in: folder)
             let real = path.resolved ?? LocalPath(path.path).normalized
-            // The task finds the default ~/.cache in its own home.
+            // Skip the default ~/.cache: the task finds it in its own home.
             let isAround =
                 cache != shell["HOME"].map { "\($0)/.cache" }
                 && software?.folders.contains { $0.path.lies(in: real) } == true

@@ -20,7 +20,7 @@ package struct SoftwareChoice {
     private(set) var fromHome: HomeSoftware?
     /// The user's own programs that the command runs, which may need shared libraries.
     private(set) var binaries: [String] = []
-    /// The environment that `--with-env` would add, if a failure may be for lack of it.
+    /// An unsent environment that the command may need; `--with-env` would add it.
     package private(set) var omitted: String?
     /// The real path of the folder that is sent as `/work`.
     let project: String?

@@ -25,7 +25,7 @@ struct SoftwareFolder: Sendable {
         /// The real paths inside this part that are not sent.
         var omitted: [String] = []
 
-        /// The folder that is mounted for it.
+        /// The folder that is mounted for this part.
         var top: String { kind == .file ? LocalPath(path).parent.path : path }
 
         func contains(_ real: String) -> Bool {
@@ -44,7 +44,7 @@ struct SoftwareFolder: Sendable {
     /// Conda's folders for other environments, which are not sent.
     private static let condaStores = ["pkgs", "envs"]
 
-    /// Gathers those of the parts that lie at or below `path`.
+    /// Collects the parts that lie at or below `path`.
     init(
         at path: String, place: String, parts all: [Part], of needs: SoftwareNeeds,
         rules: IgnoreContext

@@ -25,7 +25,7 @@ struct SoftwareNeeds {
     /// The real path of the user's home.
     private let home: String?
 
-    /// Gathers with `project` as the folder that is sent as `/work`; blocks.
+    /// Collects the needs; `project` is the folder that is sent as `/work`; blocks.
     ///
     /// - Throws: `InvalidInput` for a folder that cannot be sent.
     init(of choice: SoftwareChoice, project: String?) throws {
@@ -54,7 +54,7 @@ struct SoftwareNeeds {
         for library in SharedLibraries.of(choice.binaries, variables: choice.variables) {
             add(file: library)
         }
-        // Scripts name their environment by the path under which it was made.
+        // Scripts refer to their environment by the path at which it was created.
         let logicalFolder = choice.variables["PWD"].flatMap { $0.isAbsolutePath ? $0 : nil }
         let names =
             choice.command.programs.map { LocalPath($0).parent.path }

@@ -128,7 +128,7 @@ package struct SoftwarePlan: Sendable {
     private mutating func add(
         uv: String, for environment: String, _ needs: SoftwareNeeds, _ rules: IgnoreContext
     ) throws {
-        // The environment is read-only, and so may be the task's home.
+        // The environment is read-only, and the task's home may be too.
         variables += ["UV_NO_CACHE=1", "UV_NO_SYNC=1", "UV_PROJECT_ENVIRONMENT=\(environment)"]
         guard let real = LocalPath(uv).resolved,
             !software.searchPath.contains(where: { directory in

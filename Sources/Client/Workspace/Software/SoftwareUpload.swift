@@ -4,7 +4,7 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Stores each folder of a plan as a tree; one that has not changed costs a walk and two requests.
+/// Stores each folder of a plan as a tree; an unchanged one costs a walk and two requests.
 struct SoftwareUpload: Sendable {
     let api: BlobAPI
     let plan: SoftwarePlan
@@ -80,7 +80,7 @@ struct SoftwareUpload: Sendable {
         return record
     }
 
-    /// Whether the node has all of a tree, which it then keeps as it would after an upload.
+    /// Whether the node has all of a tree; if so, it retains the tree as if just uploaded.
     private func isStored(_ tree: FileTree) async throws -> Bool {
         do {
             try await api.store(tree)

@@ -7,7 +7,7 @@ import OperatingSystem
 ///
 /// `/usr` is never sent, because a task without an image uses its node's.
 struct SystemProgram {
-    /// The name or path by which the task has called it.
+    /// The name or path by which the task invoked the program.
     private let word: String
     /// The program's local path, and that path with symlinks resolved.
     private let path, real: String

@@ -5,8 +5,9 @@ import Model
 
 /// Sends the packer's blobs to a node while the packer goes on reading.
 ///
-/// Blobs that arrive while one `missing` request is out form the next one, and small blobs share a
-/// request. `put` blocks while the window is full, which bounds the memory. All state is guarded by `condition`.
+/// Blobs that arrive during a `missing` request are batched into the next, and small blobs share a
+/// request. `put` blocks while the window is full, which bounds the memory. All state is guarded by
+/// `condition`.
 final class BlobUploader: BlobSink, @unchecked Sendable {
     private typealias Blob = BlobBatch.Blob
 
@@ -16,7 +17,7 @@ final class BlobUploader: BlobSink, @unchecked Sendable {
     private static let requestsMax = 4
     /// The maximum total size of the blobs in one request, unless there is only one.
     private static let batchSizeBytesMax = 2 << 20
-    /// The size to buffer, so that a small upload queries only once.
+    /// The bytes to buffer before a `missing` request, so a small upload needs only one.
     private static let askedSizeBytesMin = 128 << 10
 
     private let api: BlobAPI

@@ -6,7 +6,7 @@ import Model
 import OperatingSystem
 import Secrets
 
-/// The entries of `--each-line`, in flat memory.
+/// The entries of `--each-line`, spooled so that memory use stays constant.
 package struct EntryList: Sendable {
     private let spool = Spool()
     private let path: String

@@ -6,8 +6,8 @@ import Model
 
 /// A submission together with the upload that comes before it.
 ///
-/// A program that is sent only because the command names it must not make a submission fail: the
-/// container may have that command. The task is then submitted without files.
+/// If the only file is the command's program and its upload fails, the task is submitted without
+/// files, since the container may have that program.
 package struct FileSubmission {
     private let api: BlobAPI
     private let plan: UploadPlan
@@ -119,7 +119,8 @@ package struct FileSubmission {
         }
     }
 
-    /// A schedule's spec with its uploads; throws without the program, as runs would fail unseen.
+    /// A schedule's spec with its uploads; throws if the program could not be sent, since the runs
+    /// would fail unnoticed.
     package func uploadedSpec() throws -> SpecView {
         guard let omission else { return request.spec }
         throw ClientFailure("cannot upload \(plan.command[0]): \(omission)", code: 125)

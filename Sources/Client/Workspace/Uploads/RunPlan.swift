@@ -156,9 +156,9 @@ package struct RunPlan {
         }
     }
 
-    /// What `--dry-run` prints; it walks all folders, and reads no file.
+    /// The output of `--dry-run`; walks all folders, and reads no file.
     ///
-    /// The user's own variables may be secrets, so it has only their names.
+    /// The user's own variables may be secrets, so only their names are shown.
     package func lines(own: [String]) throws -> [String] {
         func size(_ sources: [PackSource], omitsBytecode: Bool) throws -> String {
             var sources = sources

@@ -85,7 +85,7 @@ struct TreeUpload: Sendable {
         return result
     }
 
-    /// Gives the bar its total, and ends an upload early that would exceed the limits.
+    /// Computes the progress bar's total, and aborts an upload that would exceed the limits.
     private func measure(for bar: ProgressBar, _ uploader: BlobUploader) async {
         let isProject = sources.first?.ignoreContext?.isProject == true
         let delay = isProject ? min(Self.measureDelay, .seconds(1)) : Self.measureDelay

@@ -11,7 +11,7 @@ import OperatingSystem
 ///
 /// They only save time and needless copies of old files, so any error is treated as a cache miss.
 package struct UploadCacheFolder {
-    /// Beyond these limits the least recently written caches are removed, and so are records of uploads.
+    /// Beyond these limits, the least recently written caches and upload records are removed.
     static let fileCountMax = 256
     static let sizeBytesMax = 512 << 20
 

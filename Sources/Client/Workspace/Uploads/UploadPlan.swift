@@ -8,11 +8,11 @@ import Model
 /// Which local files a task gets, and where they go in `/work`.
 package struct UploadPlan: Sendable {
     private(set) var sources: [PackSource] = []
-    /// The task's command; its program has another path if that was outside the folder.
+    /// The task's command; a program from outside the folder has its path rewritten.
     package private(set) var command: [String]
     /// The program's path in `/work`, if it is the only reason for the upload.
     ///
-    /// Such a task must also be submitted when the upload is impossible.
+    /// Such a task is submitted even if the upload fails.
     package private(set) var fallbackProgram: String?
     /// The installed folders, which are trees of their own.
     let software: SoftwarePlan?
@@ -85,7 +85,7 @@ package struct UploadPlan: Sendable {
             sources = [PackSource(path: program.path, destination: path)]
             fallbackProgram = own
         } else if (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true {
-            // In another working directory the path does not name the local file.
+            // Only if the task starts in /work does the path name the local file.
             let place = try add(program, at: path)
             if place != path || program.names.contains("..") { command[0] = "./\(place)" }
         }
@@ -104,7 +104,7 @@ package struct UploadPlan: Sendable {
         return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
     }
 
-    /// Tells whether an input comes from the same path in the current folder.
+    /// Tests whether an input's path in `/work` equals its path in the local folder.
     var inPlaceTest: @Sendable (TreePath) -> Bool {
         let moved = sources.filter {
             LocalPath($0.path).resolved != LocalPath("\(top)/\($0.destination)").resolved
@@ -187,7 +187,7 @@ package struct UploadPlan: Sendable {
         return nil
     }
 
-    /// What the uploads have at a path, or the link or file that is in the way of it.
+    /// The kind of uploaded entry at a path, or of a link or file that blocks the path.
     ///
     /// Walks only along the path, with the packer's own ignore rules.
     private func occupant(of path: TreePath) throws -> TreeEntryKind? {

@@ -105,7 +105,7 @@ extension ArrayMember {
 
 /// What the log of a chunk says about one of its members.
 enum MemberTrace: Hashable, Sendable {
-    /// Nothing: the log is empty, or cannot be read.
+    /// The log is empty, or cannot be read.
     case unknown
     /// The log ends with an earlier member.
     case notStarted

@@ -74,7 +74,7 @@ struct MemberLog: Sendable {
             tail?.lines(of: $0) ?? [$0]
         }
         let trace = MemberTrace(of: member.position, in: log)
-        // Other members' missing output is no gap in this one's.
+        // A gap in other members' output does not count for this member.
         let isCut = whole.hasGap && !whole.isGapCertain && log.ends[member.position] == nil
         for case .missing(member.position, let size) in events { look.missingBytes += size }
         look.isGapCertain = look.missingBytes > 0 || wasResuming && whole.isGapCertain

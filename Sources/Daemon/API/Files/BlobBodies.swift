@@ -131,7 +131,7 @@ final class BlobBodies: Sendable {
     ) async throws {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // A write returns once queued, so write pieces, or the blob would outlive its slot.
+        // A write returns once queued; small pieces keep the slot held until the blob is sent.
         for begin in stride(from: bytes.startIndex, to: bytes.endIndex, by: Self.pieceSizeBytes) {
             try await writer.write(ByteBuffer(bytes: bytes[begin...].prefix(Self.pieceSizeBytes)))
             watchdog.advance()

@@ -36,7 +36,7 @@ struct ClusterTrees: Sendable {
         return try await relay.blob(digest, of: tree)
     }
 
-    /// Asks the node with an attempt's kept folder to serve its files in place to `blob`.
+    /// Asks a node to serve an attempt's kept folder in place, so that `blob` can read it.
     func borrow(_ id: ContainerID, from holder: NodeID, path: String?, audit: AuditEntry?)
         async throws -> FileTree
     {

@@ -36,7 +36,7 @@ struct FileController: Sendable {
                 "digests: a request may have at most \(BlobList.countMax); split the list")
         }
         let digests = try list.digests.map { try BlobDigest($0, in: "digests") }
-        // Every upload begins here, so nothing is sent for a task that would be refused.
+        // Every upload starts with this request, so refuse unsupported ones here.
         let refusal = try await driver.read {
             $0.refusal(of: list.software == true ? .release3 : .files)
         }

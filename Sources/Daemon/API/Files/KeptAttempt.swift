@@ -56,7 +56,7 @@ extension KeptFilesView {
 }
 
 extension OutputsView {
-    /// Like `init(_:)`, adding the attempts' kept folder that replaces stored outputs, if any.
+    /// Like `init(_:)`, plus the kept folder that replaces stored outputs, if any.
     init?(_ outputs: AttemptOutputs, orFolderOf attempts: [AttemptStatus]) {
         self = OutputsView(outputs) ?? OutputsView()
         kept = KeptFilesView(of: attempts.last { $0.folder?.isResult == true })

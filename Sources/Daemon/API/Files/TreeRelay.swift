@@ -17,7 +17,7 @@ final class TreeRelay: Sendable {
     /// The node that last served each tree, and when.
     private let sources = Mutex<[BlobDigest: (peer: BlobPeer, used: Instant)]>([:])
 
-    /// The nodes that recently lent kept folders, oldest first; searches do not find them.
+    /// The nodes recently serving kept folders, oldest first; `locate` does not find them.
     private let lenders = Mutex<[(tree: BlobDigest, peer: BlobPeer)]>([])
 
     /// How many trees' sources are remembered.

@@ -25,7 +25,7 @@ struct LogSource: Sendable {
     /// The chunk, whose log outlives its row in the table.
     var chunk: ChunkID?
 
-    /// How long a node that has just reported an attempt's end may still count as unreachable.
+    /// The longest wait for a node that reported an attempt's end to become reachable.
     static let returnTimeMax: Duration = .seconds(15)
 
     /// The fencing token of a started attempt, by number; errors call the task `name`.

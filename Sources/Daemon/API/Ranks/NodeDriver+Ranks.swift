@@ -2,10 +2,10 @@ import Cluster
 import Model
 
 extension NodeDriver {
-    /// How long the results of a task's ranks may come after its end; later ones show as missing.
+    /// How long to wait for the ranks' results after a task ends; later ones show as missing.
     private static let resultWaitMax: Duration = .seconds(10)
 
-    /// A task that has ended, once this node also has the last rows of its ranks.
+    /// An ended task's status, after waiting for its ranks' results to reach this node.
     func results(of id: TaskID) async throws -> TaskStatus? {
         try await watch(atMost: Self.resultWaitMax) { node -> (TaskStatus?, [TaskID]) in
             guard let task = node.task(id) else { return (nil, []) }

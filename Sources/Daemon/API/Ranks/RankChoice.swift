@@ -38,7 +38,7 @@ struct RankChoice: Sendable {
         guard use != .attach else { throw Refusal(.noInput, "only rank 0 takes input") }
         let status = try await started()
         let rank = status.ranks[named]
-        // A node keeps the files that it could not store.
+        // An ended rank can still be snapshotted if its node failed to store its files.
         if rank.state == .running || use == .snapshot && rank.outputs.failure != nil {
             return rank.id
         }

@@ -134,7 +134,7 @@ struct RankLog: Sendable {
                 if index == frames.count - 1 { frame.cursor = cursor?.text }
                 try buffer.write(json: frame)
             } else if let data = frame.data, let rank = frame.rank {
-                // Both streams share the reply, so each counts as a writer of its own.
+                // Treat a rank's stdout and stderr as separate writers, so lines do not mix.
                 let writer = 2 * rank + (frame.stream == "stderr" ? 1 : 0)
                 buffer.writeBytes(plainLines?.take(Array(data), of: writer) ?? [])
             } else if frame.rank == nil {

@@ -68,9 +68,9 @@ struct RankReader: Sendable {
         }
         place = chunk.next
         let (entries, isPast) = query.filter.apply(to: chunk.entries)
-        // A replica also ends while the rank's daemon restarts, though the rank runs on.
+        // A log replica's end is not final: the rank runs on while its daemon restarts.
         let isStalled = chunk.entries.isEmpty && (found == nil || chunk.isCopy)
-        // A rank that exited normally has a node that is reachable, or soon will be.
+        // If the rank's node reported an exit, it should be reachable soon, so wait for it.
         let patience = chunk.isCut ? LogSource.returnTimeMax : .zero
         let isGivenUp = isStalled && overSince.map { NodeDriver.now - $0 >= patience } == true
         isDone =

@@ -34,7 +34,7 @@ extension CheckpointView {
             folder: spec.folder, files: TreeView(checkpoint.tree),
             time: Quantities.text(checkpoint.time), final: checkpoint.isFinal)
         (name, token) = (checkpoint.name, "\(checkpoint.token)")
-        // Live sync stores all of `/work` without listing it.
+        // With live sync, `folder` is all of `/work`, which `folders` does not list.
         folders = (spec.folders.contains(spec.folder) ? [] : [spec.folder]) + spec.folders
     }
 

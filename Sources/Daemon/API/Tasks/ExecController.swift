@@ -59,7 +59,7 @@ struct ExecController: Sendable {
                 try await write(try ByteBuffer(json: first))
                 try await Self.passOutput(ask: { try await ask(execSession, to: $0) }, write: write)
             } catch {
-                // The program is not to outlive its client.
+                // The program must not outlive its client.
                 _ = try? await ask(execSession, to: .close)
                 throw error
             }
@@ -104,7 +104,7 @@ struct ExecController: Sendable {
                 continue
             }
             let (lines, next) = try encode(answer)
-            // Keepalive during this write: rereading the same offset acknowledges nothing.
+            // Keep the session alive during the write; rereading an offset discards no output.
             let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
             try await write(lines)

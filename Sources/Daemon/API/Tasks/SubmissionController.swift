@@ -49,7 +49,7 @@ struct SubmissionController: Sendable {
                     + "nodes that are down, or submit the task again")
         }
         let starts = retry.spec.checkpoint?.startTrees ?? []
-        // Above the limit the node refuses the retry, so fetch nothing.
+        // Fetch nothing if there are too many checkpoints: the node will refuse the retry.
         for tree in starts
         where starts.count <= CheckpointSpec.memberStartsMax {
             guard try await !trees.fetch(tree.digest) else { continue }
