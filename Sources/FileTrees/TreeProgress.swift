@@ -10,7 +10,7 @@ package struct TreeProgress: Hashable, Sendable {
     /// Starts at zero.
     package init() {}
 
-    /// All of a tree.
+    /// The totals of a whole tree.
     package init(_ tree: FileTree) {
         (sizeBytes, entryCount) = (tree.sizeBytes, tree.entryCount)
     }

@@ -84,7 +84,7 @@ struct sandbox {
     int monitor;  // pidfd of the container's monitor, or -1
     // The remaining fields are used only with --pause.
     int freezer;             // cgroup freezer file, or -1 while the container can only be killed
-    bool is_unified;         // whether that is a file of cgroup v2
+    bool is_unified;         // whether `freezer` is a cgroup v2 file
     bool is_killed;
     long long frozen_since;  // on CLOCK_BOOTTIME, or 0
     char *mark;
@@ -106,8 +106,8 @@ static int fail(const char *operation, const char *subject) {
 
 // MARK: The first process of a namespace
 
-// Permanently restricts init to waiting for children: a task that can ptrace it could do whatever
-// it can.
+// Permanently restricts init to waiting for children, since a task that can ptrace init would gain
+// its powers.
 static bool lock_up(void) {
     struct sock_filter rules[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch)),
@@ -148,7 +148,7 @@ static _Noreturn void be_init(int go, bool is_bound, uint32_t pids) {
     char byte;
     if (is_bound && prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) _exit(1);
     if (pids != 0) start_pids(pids);
-    // Signal the waiting guard that this process now dies with it.
+    // Tell the waiting guard that the parent-death signal is set.
     if (write(go, "", 1) != 1) _exit(1);
     prctl(PR_SET_NAME, "magpie-init");
     prctl(PR_SET_DUMPABLE, 0);
@@ -205,8 +205,8 @@ static bool set_freezer(const struct sandbox *sandbox, bool is_frozen) {
     return sandbox->freezer >= 0 && pwrite(sandbox->freezer, word, strlen(word), 0) == (ssize_t)strlen(word);
 }
 
-// Freezes a container, or else kills it. No user code runs after the write, so this does not wait:
-// a process that hangs in the kernel, as on NFS, would never be reported as frozen.
+// Freezes a container, or else kills it. Does not wait for the frozen state: no user code runs
+// after the write, and a process that hangs in the kernel, as on NFS, would never reach it.
 static void freeze_or_kill(struct sandbox *sandbox) {
     if (sandbox->frozen_since != 0 || sandbox->is_killed) return;
     if (set_freezer(sandbox, true)) {
@@ -297,7 +297,7 @@ static void control(const char *verb, pid_t init, const char *file) {
 // Writes the UID or GID map of a user namespace.
 static bool map_ids(pid_t init, const char *file, unsigned root) {
     unsigned range = (unsigned)init % USERS_RANGES;
-    // No host ID can be mapped twice, so skip the range that contains root's.
+    // No host ID can be mapped twice, so skip the range that contains root's host ID.
     if ((root - USERS_FIRST) / USERS_COUNT == range) range = (range + 1) % USERS_RANGES;
     unsigned first = USERS_FIRST + range * USERS_COUNT;
     char text[64], path[64];

@@ -198,8 +198,8 @@ static int overlay(struct users known, const char *lower, char **paths, const ch
     if (known.namespace >= 0 && !act_as(known.user.root, known.group.root))
         return fail("switch to the namespace's root user for", target);
     char options[16384];
-    // The layer dies with its task. Without `volatile`, unmounting syncs the underlying file
-    // system.
+    // The layer is discarded with its task, so use `volatile`: otherwise unmounting syncs the
+    // underlying file system.
     int length = snprintf(options, sizeof options, "lowerdir=%s,upperdir=%s,workdir=%s%s,volatile", lower,
                           upper, work, more_options);
     if (length < 0 || (size_t)length >= sizeof options) {

@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-// The most words of a map: three for each of its lines.
+// The most numbers in a UID or GID map: three per line.
 #define WORDS_MAX 60
 
 static bool put(const char *path, const char *text) {

@@ -13,7 +13,7 @@ struct mappers {
     const char *groups;
 };
 
-// Makes the caller root of a new user namespace. Each map is a uid_map's lines, joined into one.
+// Makes the caller root of a new user namespace. Each map is in uid_map format, on a single line.
 int own_users(struct mappers mappers, const char *users, const char *groups);
 
 // Enters the user namespace of a process, if it is the one with this inode.

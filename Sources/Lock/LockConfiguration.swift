@@ -7,7 +7,7 @@ package struct LockConfiguration: Hashable, Sendable {
     package var raft: RaftConfiguration
     /// How long a lease is with three voters or more.
     package var leaseLength: Duration
-    /// How long a lease is with fewer voters, where losing one stops the lock for longer.
+    /// The lease length with under three voters, when losing a voter stops the lock for longer.
     package var leaseLengthWithFewVoters: Duration
     /// How long a voter may be dead before it is replaced.
     package var replaceAfter: Duration
@@ -35,10 +35,10 @@ package struct LockConfiguration: Hashable, Sendable {
     /// The most claims that one node can have (each is a lock table entry), and so the most queued
     /// operations that end a claim.
     static let claimsMax = LockTable.countMax
-    /// How many entries are applied at least before the log is compacted.
+    /// The minimum number of applied entries between log compactions.
     package static let compactEvery: UInt64 = 4_096
-    /// Whether to compact the log; a snapshot's cost grows with the table, so the entries must
-    /// first reach half the table's size.
+    /// Whether to compact the log: the entries must reach half the table's size, because a
+    /// snapshot's cost grows with the table.
     static func isWorthCutting(
         _ count: UInt64, sizeBytes: Int, tableSizeBytes: Int
     ) -> Bool {

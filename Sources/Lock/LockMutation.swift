@@ -18,7 +18,7 @@ package enum LockMutation: String, MutationSwitch {
     case reopensClosed
     /// Grants a task that was collected.
     case grantsCollected
-    /// Frees claims that wait for their node when its session expires.
+    /// Frees claims that should be kept for their node, when its session expires.
     case freesWaiting
     /// Declares a node gone while its session is live.
     case forgetsLiving
@@ -87,11 +87,11 @@ package enum LockMutation: String, MutationSwitch {
     case extendsShortened
     /// Accepts a confirmation that predates the last lease length change.
     case takesOldConfirmations
-    /// Lets a copy of a node shorten the lease that claims on the original's machine wait for.
+    /// Lets a copy of a node shorten the lease that protects the original machine's claims.
     case shortensForCopies
     /// Logs that no long lease is left before every holder has confirmed it.
     case settlesUnconfirmed
-    /// Logs that no long lease is left while a lost generation's may be valid.
+    /// Logs that all long leases have ended, while a lost generation's may still be valid.
     case settlesWhileRecovering
 
     // MARK: Generations

@@ -47,7 +47,7 @@ extension LockNode {
 
     // MARK: Time left, for display
 
-    /// Whether a forced generation still waits for the leases of the lost one, as far as is known.
+    /// Whether a forced quorum still waits for the old generation's leases, as far as is known.
     package var isRecovering: Bool {
         countdowns.recoveryEnd != nil || log.table.isRecovering && voters.contains(id)
     }
@@ -57,7 +57,7 @@ extension LockNode {
         if let end = leadership?.leases.recoveryEnd(of: log.table) ?? countdowns.recoveryEnd {
             return max(end - now, .zero)
         }
-        // The wait begins when the only voter has elected itself.
+        // The only voter has not elected itself yet, so the whole wait is still ahead.
         guard log.table.isRecovering, voters == [id] else { return nil }
         return LockConfiguration.leaderLease(log.table.longestLease)
     }
@@ -97,12 +97,12 @@ extension LockNode {
     /// The key-ring changes in this node's copy of the table, the earliest first.
     package var ringChanges: [KeyRingChange] { log.table.ringChanges.all }
 
-    /// The birth dots of the unclaimed tasks that still have an entry, sorted.
+    /// The submission dots of unclaimed tasks that still have a lock entry, sorted.
     package var endedBirths: [BirthDot] {
         log.table.entries.values.compactMap(\.birthUnlessHeld).sorted()
     }
 
-    /// The first uncollected birth dot at or after this one, with the same origin.
+    /// The first submission dot from `birth` on, of the same origin, that is not collected.
     package func firstUncollected(from birth: BirthDot) -> BirthDot {
         log.table.collected.firstMissing(from: birth)
     }
@@ -112,9 +112,9 @@ extension LockNode {
     /// How many writes wait for the disk.
     package var unwrittenCount: Int { writes.count }
 
-    /// The bound of `unwrittenCount`.
+    /// The upper bound of `unwrittenCount`.
     ///
-    /// A node with a full queue adds at most one row of each kind.
+    /// Once its write queue is full, a node adds at most one row of each kind.
     package static var unwrittenCountMax: Int {
         LockWriteQueue.pendingMax + LockConfiguration.operationsMax
     }

@@ -68,8 +68,8 @@ package enum LockEffect: Sendable {
     case denied(TaskID, LockDenial)
     /// A session is open, and keeps these of the requested claims.
     case sessionOpened(SessionID, kept: [(TaskID, FencingToken)], leaseUntil: Instant)
-    /// This many of the node's claims were made on another machine or data directory copy; they
-    /// wait for that copy, or for `forget` while this node is down.
+    /// This many of the node's claims were made by another machine or copy of its data directory;
+    /// they stay held until that returns, or until `forget` while this node is down.
     case claimsElsewhere(Int)
     /// The lease is now valid until this time.
     case leaseExtended(SessionID, until: Instant)
@@ -96,7 +96,7 @@ package enum LockEffect: Sendable {
     indirect case ringChangeAnswered(KeyRingChange.Kind, RingChangeAnswer)
     /// Send the key-ring changes to a member that lacks some.
     case sendRingChanges(to: NodeID)
-    /// Report again which `LockNode.endedBirths` are collected: the backlog overflowed.
+    /// Report again which `LockNode.endedBirths` are collected; earlier reports overflowed.
     case askForCollected
     /// This version can't decode the log or a snapshot; the node is now only a client of the lock.
     case logUnreadable
@@ -111,7 +111,7 @@ package enum LockEffect: Sendable {
     case generationBegan(UInt32)
     /// Forcing a new quorum was refused.
     case recoveryRefused(RecoveryRefusal)
-    /// This member leads a second lock, of a later generation; `isEntered` if this node switches to
+    /// This member leads a competing, later generation of the lock; `isEntered` if this node joins
     /// it.
     case otherLock(NodeID, generation: UInt32, isEntered: Bool)
     /// The voters have changed.
@@ -169,7 +169,7 @@ package struct AcquireRequest: Hashable, Sendable {
     package var restart: RestartPolicy
     /// The most attempts; `nil` if only the restart policy limits them.
     package var attemptsMax: UInt32?
-    /// What happens to the claim when its holder is cut off; `.pause` becomes `.wait`.
+    /// The task's policy for when its holder is cut off; the lock treats `.pause` as `.wait`.
     package var onPartition: PartitionPolicy
 
     /// Makes a request.

@@ -8,7 +8,7 @@ struct WalkItem {
     /// The folder against which `name` is resolved.
     var folder: Descriptor
     var name: FileName
-    /// Whether `name` may be followed as a link: for a source itself, or if `leadsElsewhere`.
+    /// Whether to follow `name` if it is a link: only for a source, or if `leadsElsewhere`.
     var follows: Bool
     var source: PackSource
     /// Whether the entry is Git-ignored but sent with a project.
@@ -38,7 +38,7 @@ struct WalkItem {
         return !own.split(separator: .slash).starts(with: target)
     }
 
-    /// Handles a failed system call: returns if the entry was removed or replaced and that is tolerated.
+    /// Throws for a failed system call, unless the entry was removed or replaced and `isTolerated`.
     ///
     /// The removal of an entry that the user did not name is always tolerated.
     func tolerateChange(_ isTolerated: Bool) throws(FileTreeError) {
@@ -59,7 +59,7 @@ final class SourceWalker {
         let folder: Descriptor
         var listing: FolderListing
         var rules: IgnoreRules?
-        /// Whether the folder was yielded; a searched folder waits until something in it is found.
+        /// Whether the walk has yielded the folder; a searched one is yielded only on a match.
         var isYielded: Bool
     }
 
@@ -95,7 +95,7 @@ final class SourceWalker {
             name: name, follows: !isUntrusted, source: source, isIgnored: source.isIgnored)
     }
 
-    /// Moves to the next entry, which is inside the current one if `descends` and that is a folder.
+    /// Moves to the next entry; enters the current one if it is a folder and `descends` is set.
     func advance(descends: Bool) throws(FileTreeError) {
         if let current, current.status.kind == .folder {
             if found == nil {
@@ -184,7 +184,7 @@ final class SourceWalker {
             try item.tolerateChange(isUntrusted)
             if isUntrusted { return }
         }
-        // A depth beyond the limit is refused when the folder is yielded.
+        // A folder beyond the depth limit is yielded, not searched, and is refused then.
         let isSearched = verdict == .search || (!isUntrusted && DownloadNames.holdsOurs(item))
         guard isSearched, levels.count <= TreeLimits.depthMax else { return found = item }
         try enter(item, isYielded: false)
@@ -198,7 +198,7 @@ private enum DownloadNames {
     private static let temporaryPrefix = Array(".magpie-".utf8)
     private static let temporarySuffix = Array(".tmp".utf8)
 
-    /// Whether an entry of a folder is `.magpie/replaced`, or a name of `FileName.temporary`.
+    /// Whether downloads created an entry: `.magpie/replaced`, or a temporary file.
     static func isOurs(_ name: ArraySlice<UInt8>, in parent: WalkItem) -> Bool {
         if name.elementsEqual(replaced) {
             return GitFolder.resolved(parent.localBytes)?.split(separator: .slash).last
@@ -210,7 +210,7 @@ private enum DownloadNames {
         return number.count > 7 && UInt64(String(decoding: number, as: UTF8.self), radix: 36) != nil
     }
 
-    /// Whether a folder may be there only to hold `replaced`.
+    /// Whether the item is a `.magpie` folder that contains `replaced`.
     static func holdsOurs(_ item: WalkItem) -> Bool {
         item.status.kind == .folder && item.path.name == folder
             && item.folder.rawStatus(of: FileName(folder + [.slash] + replaced)) != nil

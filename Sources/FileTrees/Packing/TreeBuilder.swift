@@ -30,7 +30,7 @@ final class TreeBuilder {
         self.cache = cache.map { StampWriter(path: $0.path) }
     }
 
-    /// Adds an entry; `status` is cached, and its extents too if `isReusable`.
+    /// Adds an entry and caches its `status`; its extents are cached only if `isReusable`.
     func add(
         _ entry: TreeEntry, status: FileStatus? = nil, isReusable: Bool = false,
         isIgnored: Bool = false
@@ -61,7 +61,7 @@ final class TreeBuilder {
         if isFull || (endsPack && pack.count >= Self.packSizeBytesMin) { try seal() }
     }
 
-    /// Stores the rest and the root, waits for the sink, and replaces the cache.
+    /// Stores the remaining blobs and the root, waits for the sink, and replaces the cache.
     func finish() throws -> FileTree {
         try seal()
         let tree = try manifest.finish()

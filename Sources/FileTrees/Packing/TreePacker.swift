@@ -119,7 +119,7 @@ private final class EntryPacker {
         vanishedCount += 1
     }
 
-    /// Adds a file without a stamp, since no local file has this content.
+    /// Adds a generated file; it is not cached, since no local file has this content.
     private func write(_ content: [UInt8], as entry: TreeEntry) throws {
         try builder.add(entry)
         try content.withUnsafeBytes { bytes in

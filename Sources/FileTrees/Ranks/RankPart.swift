@@ -17,7 +17,7 @@ package struct RankPart {
         /// How the program ended; `nil` while it runs.
         package var end: End?
 
-        /// Notes nothing.
+        /// Creates empty notes.
         package init() {}
     }
 
@@ -60,7 +60,7 @@ package struct RankPart {
     /// The notes' size limit: enough for the most entries, at ordinary path lengths.
     private static let notesSizeBytesMax: UInt64 = 512 << 20
 
-    /// Puts a part together.
+    /// Creates a part from its files and notes.
     package init(_ listing: FileListing, _ notes: Notes) {
         (self.listing, self.notes) = (listing, notes)
     }

@@ -1,10 +1,11 @@
 /// The folders that ranks renamed or removed since the last merge round, and the effect on files
 /// that other ranks wrote meanwhile.
 ///
-/// Only node clocks order a write and a move. In doubt, a file survives a removal but follows a
-/// rename: programs write, synchronize, and rename at once.
+/// Only the nodes' clocks order a write and a move. If the order is unclear, a file survives a
+/// removal but follows a rename, because programs write, synchronize and rename in quick
+/// succession.
 struct RoundMoves {
-    /// What has become of a file.
+    /// Where a file ends up after other ranks' moves.
     enum Fate: Equatable {
         case lies(at: TreePath)
         case removed
@@ -16,7 +17,7 @@ struct RoundMoves {
         var move: FolderMove
         /// The ranks that made this move, lowest first; on a shared disk it would happen once.
         var ranks: [Int]
-        /// Whether the first rank recreated the folder, and (`isRefilled`) has files in it.
+        /// Whether the first rank recreated the folder; `isRefilled` if it also put files in it.
         let isRemade: Bool
         let isRefilled: Bool
 
@@ -38,7 +39,7 @@ struct RoundMoves {
 
     var isEmpty: Bool { shared.isEmpty }
 
-    /// Adds the next rank's moves; `listing` has its files afterwards.
+    /// Adds the next rank's moves; `listing` is that rank's folder after the moves.
     mutating func add(_ moves: [FolderMove], of rank: Int, leaving listing: FileListing) {
         for move in moves {
             if let same = shared.firstIndex(where: {

@@ -109,7 +109,7 @@ package struct SharedFolder {
         }
     }
 
-    /// Applies the changes of all ranks, and keeps what belongs to the checkpoint.
+    /// Applies the changes of all ranks, and keeps only the paths that `belongs` accepts.
     package mutating func finish(keeping belongs: (TreePath) -> Bool) {
         hasChanges = hasChanges || !moves.isEmpty || !removed.isEmpty
         moves.apply(to: &listing)

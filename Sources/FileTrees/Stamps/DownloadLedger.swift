@@ -3,10 +3,10 @@ import Model
 
 /// Remembers the files that downloads wrote on this machine, wherever they are.
 ///
-/// A file's record is its status fingerprint, which any change invalidates, and a hash of its
-/// author. An extent's record is its content checksum. Records are appended to shard files, so
-/// downloads can run concurrently and read only what they need. Losing records is safe: the file
-/// counts as the user's own, and is fetched again.
+/// A file's record is its status fingerprint, which any change invalidates, and a hash of the task
+/// that produced it. An extent's record is its content checksum. Records are appended to shard
+/// files, so downloads can run concurrently and read only what they need. Losing records is safe:
+/// the file counts as the user's own, and is fetched again.
 final class DownloadLedger {
     private let folder: String?
     /// The records from the loaded shards, and those that this process added.

@@ -1,6 +1,6 @@
-/// Distinguishes local files that were sent to a task or downloaded from the user's other files.
+/// Tells whether a local file was uploaded to a task, downloaded from one, or neither.
 ///
-/// A file is recognised by its status, so only until it changes.
+/// A file is recognised by its `stat` data, so only until it changes.
 package final class FileOrigins {
     /// A local file that is newer than the copy that was sent.
     package struct Edit: Hashable, Sendable {
@@ -29,9 +29,10 @@ package final class FileOrigins {
         ledger = DownloadLedger(folder: ledgerFolder)
     }
 
-    /// The earliest edit of a sent file, in a folder that corresponds to the top of the inputs.
+    /// The earliest edit of an uploaded file; `path` is the local root of the task's inputs.
     ///
-    /// What Git ignores does not count: it is data or results, which other runs write all the time.
+    /// Git-ignored files do not count: they are data or results, which other runs write all the
+    /// time.
     package func firstEdit(in path: String) -> Edit? {
         var first: Edit?
         forEachEdit(in: path, includesIgnored: false) { stamp, nanoseconds in
@@ -74,7 +75,7 @@ package final class FileOrigins {
         wasDownloaded(status) || sent[status.fingerprint] == false
     }
 
-    /// Whether a download wrote the file, and from `author` if one is given.
+    /// Whether a download wrote the file; with `author`, only a download from that task or chunk.
     func wasDownloaded(_ status: FileStatus, by author: String? = nil) -> Bool {
         guard let recorded = ledger.author(of: status) else { return false }
         return author.map { Self.hash($0) == recorded } ?? true

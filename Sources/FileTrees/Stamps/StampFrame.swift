@@ -21,7 +21,7 @@ struct Stamp: Hashable, Sendable {
     var isComplete: Bool { extents.reduce(0) { $0 + UInt64($1.length) } == status.sizeBytes }
 }
 
-/// A run of stamps that is checksummed as one.
+/// A batch of stamps with one checksum.
 struct StampFrame {
     private var writer = ByteWriter()
     private var extents = ExtentEncoder()

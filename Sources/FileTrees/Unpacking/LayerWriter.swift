@@ -1,9 +1,9 @@
 import Glibc
 
-/// Writes a tree into a folder that holds other trees and that nobody else uses yet.
+/// Writes a tree on top of other trees, in a folder that nobody else uses yet.
 ///
-/// Existing entries stay. Folders are merged, and equal files count as one. A journal is renamed or
-/// left out with its database.
+/// Existing entries stay. Folders are merged, and equal files count as one. A database's journal
+/// file is renamed or left out together with the database.
 final class LayerWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
@@ -12,7 +12,7 @@ final class LayerWriter {
     private var current: (new: NewEntry, isNameTaken: Bool)?
     /// A folder that is left out with all below it.
     private var skipped: TreePath?
-    /// The alternative names of files whose own were taken; empty if the file was left out.
+    /// The new name of each file whose name was taken; empty if the file was left out.
     private var otherNames: [TreePath: [UInt8]] = [:]
 
     /// How many alternative names are tried per entry.
@@ -24,7 +24,7 @@ final class LayerWriter {
     ///   - folder: The destination.
     ///   - owner: Who owns the entries.
     ///   - suffix: What is added to a name that is taken; without one, the entry is left out.
-    ///   - clashed: Is told the path that such an entry has got, or would have had.
+    ///   - clashed: Called with the new path of a renamed entry, or the path of one left out.
     /// - Throws: `FileTreeError` if the folder cannot be opened.
     init(
         folder: String, owner: FileOwner?, suffix: String?, clashed: @escaping (TreePath) -> Void

@@ -25,14 +25,14 @@ package final class LayeredUnpacker {
     ///
     /// - Parameters:
     ///   - manifest: The tree.
-    ///   - path: The part to take, which keeps its place; a link's target and a file's journals come too.
+    ///   - path: The part to unpack, at the same path; link targets and database journals come too.
     ///   - exclusions: Files and links to leave out.
     ///   - omitted: What to leave out with all below it, without counting it.
     ///   - defers: Whether a file or link of the part is left to `fill`.
     ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
     ///     a suffix, such an entry is left out.
     ///   - source: Has the tree's blobs.
-    ///   - admit: Is told the part's size before anything is written, and may refuse it.
+    ///   - admit: Called with the part's size before anything is written; may throw to refuse it.
     /// - Returns: Whether the tree has anything there; if not, nothing was written.
     /// - Throws: `FileTreeError`, or the error of `source` or `admit`; some entries may be in place.
     @discardableResult

@@ -42,7 +42,7 @@ final class NewEntry {
         }
     }
 
-    /// Whether the content is only in the local file that it matches.
+    /// Whether nothing is written yet, because the content so far equals the existing local file.
     var isUnwritten: Bool { matching != nil }
 
     /// Writes the next bytes.

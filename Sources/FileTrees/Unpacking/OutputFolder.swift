@@ -7,7 +7,7 @@ struct OutputFolder {
         case nothing
         /// Set a new folder's owner, mode and mtime; it is private and writable until then.
         case apply(TreeEntry, FileOwner?)
-        /// Finish a new folder among a user's files, with the mode that their umask gives.
+        /// Finish a new folder in a user's directory; its mode follows the user's umask.
         case settle(TreeEntry)
         /// Restore the mode of an existing folder that was made writable.
         case restore(mode: mode_t)
@@ -57,7 +57,7 @@ struct OutputFolder {
         return folder
     }
 
-    /// Opens a subfolder; one of ours that is read-only becomes writable until it is closed.
+    /// Opens a subfolder; if we own it and it is read-only, it is writable until closed.
     func open(_ entry: TreeEntry, named name: [UInt8]) throws(FileTreeError) -> OutputFolder {
         guard let opened = file.openFolder(FileName(name)) else {
             throw .system("open the folder", localPath(of: name))

@@ -10,7 +10,7 @@ package struct TreeListing: Sendable {
     /// Trees that share most of their content share most of their samples (weighted bottom-k sampling).
     package private(set) var sample: [UInt64: UInt64] = [:]
 
-    /// overlayfs cannot rename longer paths; this leaves room for a slash and a suffix.
+    /// The longest path that overlayfs can rename, less room for a slash and a suffix.
     private static let pathSizeBytesUsual = 224
     private static let sampleCount = 64
 
@@ -63,7 +63,7 @@ package struct TreeDelta {
     /// The topmost of the paths that only the old tree has, in order.
     private(set) var removed: [TreePath] = []
 
-    /// The least shared `weight` for reuse; it must also be a quarter of the old tree's.
+    /// The least shared `weight` for reuse; at least a quarter of the old tree must be shared too.
     private static let sharedWeightMin: UInt64 = 1 << 20
 
     /// Compares two files that `TreeListing` wrote.

@@ -14,7 +14,7 @@ struct DuplicateDetector: Sendable {
         case query(PeerAddress)
         /// Send `answer` to this address.
         case answer(nonce: UInt64, PeerAddress)
-        /// No earlier process has answered at the former address: start normal work.
+        /// No earlier process answered at this node's former address: start normally.
         case start
         /// Stop permanently, in favour of the given process.
         case stop(Duplicate)
@@ -192,7 +192,7 @@ struct DuplicateDetector: Sendable {
     }
 
     private func mustYield(to other: Duplicate, table: MemberTable) -> Bool {
-        // A node that is alone has only the address on its own disk to go by, as at startup.
+        // With no live peer to refuse it, a node yields only to a process at its former address.
         guard !refusers.isEmpty else { return table.isAlone && other.address == formerAddress }
         return other.isOlder || table.others(where: \.isProbed).allSatisfy(refusers.contains)
     }

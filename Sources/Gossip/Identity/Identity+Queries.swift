@@ -90,7 +90,7 @@ extension Identity {
             signature, of: Identity.text(ofLock: statement, in: ring.cluster), by: node)
     }
 
-    /// The prefix makes the signature valid only for the lock, and only in this cluster.
+    /// The bytes to sign; a prefix makes the signature valid only for this cluster's lock.
     private static func text(ofLock statement: [UInt8], in cluster: ClusterID) -> [UInt8] {
         var writer = ByteWriter()
         writer.raw("magpie-lock-1".utf8)

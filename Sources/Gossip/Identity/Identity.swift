@@ -10,7 +10,7 @@ struct Identity: Sendable {
     /// What to do with a key-ring change that a peer has sent.
     enum Verdict {
         case apply
-        /// Already known, or not signed by a key that this node trusts for it.
+        /// The change is already known, or its signer is not a known voter.
         case ignore
         case forged
     }
@@ -26,7 +26,7 @@ struct Identity: Sendable {
     /// What a committed rotation of this node's key means for this process.
     enum Rotation {
         case unchanged
-        /// The planned key is in use.
+        /// The rotation is this process's own, and the new key is now in use.
         case completed
         /// Another holder of the old key has rotated it.
         case superseded
@@ -95,7 +95,8 @@ struct Identity: Sendable {
 
     /// Whether this node may admit a joiner.
     ///
-    /// Not during a key rotation: its list of the old key's admissions would lack the joiner.
+    /// Not during a key rotation: the rotation lists the nodes that the old key admitted, and would
+    /// omit the joiner.
     func mayAdmit(at now: Instant) -> Bool { admissionsPausedUntil <= now }
 
     /// Signs a joiner's admission and adds it to the ring; `nil` when the ring refuses it.
@@ -181,8 +182,9 @@ struct Identity: Sendable {
 
     /// Whether this node has never learned the voters, and this change evicts it.
     ///
-    /// No leader contacts a node that is evicted before its first lease, so any member may notify
-    /// it. That member could block a joiner anyway, and no other change is accepted this way.
+    /// No leader contacts a node that is evicted before its first lease, so this change is accepted
+    /// from any member. That is safe: a member could block a joiner anyway, and all other changes
+    /// need a voter.
     private func evictsThisJoiner(_ certificate: KeyRingChangeCertificate) -> Bool {
         guard voters.isEmpty, var ring, let voided = ring.changeRing(certificate) else {
             return false
@@ -230,7 +232,7 @@ struct Identity: Sendable {
     mutating func reportRestoredRotation(emit: (GossipEffect) -> Void) {
         guard isRotationUnreported else { return }
         isRotationUnreported = false
-        // An older version wrote this row after the rotation's, and may have crashed in between.
+        // Older versions wrote the owner row after the rotation, and may have crashed before it.
         emit(.persist([MembershipRows.owner(id)]))
         emit(.keyRotated(key.publicKey))
     }

@@ -2,8 +2,8 @@ import Model
 
 /// A liveness check of a node's known process instance, begun when a second one appears.
 ///
-/// The nonce is drawn after the second appears, so a reply proves that both ran at once: each was
-/// seen before that instant, and replies to a later request.
+/// The nonce is drawn after the second appears. So a reply proves that the known instance was still
+/// running by then, and that both ran at once.
 struct Inquiry: Sendable {
     let node: NodeID
     /// The known process instance, which is queried.

@@ -69,7 +69,7 @@ struct InstanceArbiter: Sendable {
             original.boot != alive.boot, table.boot(of: node) != alive.boot
         else { return .accept }
         if sessions[node]?.isRetired(alive.boot) == true {
-            // A retired instance was known first and may still be running, so challenge it.
+            // A replaced instance may still be running, and would take precedence: challenge it.
             let challenge = sessions.challengeRetired(
                 alive.boot, of: node, at: alive.address, key: key, context: context)
             return .wait(challenge.map { [$0] } ?? [])

@@ -23,9 +23,11 @@ struct Introduction {
             && credentials.count { $0.admission != nil } <= GossipMessage.admissionsShownMax
     }
 
-    /// The sponsors and token issuers in the sender's chain that were evicted or have rotated their key.
+    /// The sponsors and token issuers in the sender's chain that were evicted or have rotated their
+    /// key.
     ///
-    /// They explain why a sender is not a member: it may have joined too late to be spared.
+    /// Such a change voids the admissions that it does not list, which may be why the sender is not
+    /// a member.
     func changedSponsors(in ring: KeyRing) -> [NodeID] {
         let sponsors = credentials.compactMap(\.admission).flatMap {
             [$0.admitter, $0.invitation.inviter]

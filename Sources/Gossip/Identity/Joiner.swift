@@ -90,7 +90,7 @@ struct Joiner: Sendable {
             emit(.dropped(reason: "bad join reply"))
         case .joinRefused(_, nonce, let refusal):
             guard refusal.isProvisional else { return .refused(refusal) }
-            // Keep trying: a seed may soon learn of the issuer, or the issuer may reply.
+            // Keep trying: a seed may soon learn of the token's issuer, or the issuer may reply.
             self.refusal = refusal
         default:
             emit(.dropped(reason: "not a member yet"))

@@ -36,11 +36,11 @@ struct KeyRing: Sendable {
     private(set) var uses: [PublicKey: Int] = [:]
     /// The committed key-ring changes, sorted by mark.
     private(set) var ringChanges: [KeyRingChangeCertificate] = []
-    /// For each evicted node, the evicting change and which nodes it admitted are spared.
+    /// For each evicted node: its eviction, and the nodes it admitted that stay members.
     private var evictions: [NodeID: (ringChange: KeyRingChange, spared: Set<NodeID>)] = [:]
     /// Each node's key rotations, sorted by serial.
     private var rotations: [NodeID: [RotationStatement]] = [:]
-    /// The owner of each rotated-in key, by the ID derived from that key.
+    /// Maps the ID derived from a replacement key to the node that owns the key.
     private var owners: [NodeID: NodeID] = [:]
 
     /// The most members that a cluster can ever admit, including former ones.
@@ -131,7 +131,7 @@ struct KeyRing: Sendable {
         guard invitation.cluster == cluster, let inviter = keys[invitation.inviter] else {
             return false
         }
-        // A retired key counts too: only the issuer admits by the token, with its newest key.
+        // Retired keys count too: only the issuer can admit with the token, using its current key.
         return inviter.all.contains { key in
             scheme.verify(invitation.signature[...], of: invitation.statement, by: key)
         }
@@ -182,7 +182,7 @@ struct KeyRing: Sendable {
         UInt32(clamping: (keys[node]?.all.count ?? 1) - 1)
     }
 
-    /// The node that owns a key, and whether it retired it; an unknown key maps to its own ID.
+    /// A key's owner, and whether the key is retired; an unknown key maps to its own ID.
     func keyOwner(under key: NodeID) -> (node: NodeID, isRetired: Bool) {
         let node = owners[key] ?? key
         guard let history = keys[node], history.ids.contains(key) else { return (key, false) }

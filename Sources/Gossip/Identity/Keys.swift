@@ -78,7 +78,7 @@ package struct NodeKey: Sendable {
     /// The size of a seed, in bytes.
     package static let seedSizeBytes = 32
 
-    /// Derives a key pair from 32 random bytes; `owner` is set unless it is a node's first key.
+    /// Derives a key pair from 32 random bytes; for a rotated key, `owner` is the node's ID.
     package init(
         seed: [UInt8], scheme: any SignatureScheme = Ed25519(), of owner: NodeID? = nil
     ) {

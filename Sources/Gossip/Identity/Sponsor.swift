@@ -6,7 +6,7 @@ struct Sponsor {
     /// A step in answering a join request; steps are performed in order.
     enum Action {
         case send(Outgoing)
-        /// Ask other members for this node's admission.
+        /// Ask other members for the given node's admission.
         case lookUp(NodeID)
         /// Gossip the new admission.
         case spread(Admission)
@@ -108,7 +108,7 @@ struct Sponsor {
         }
         guard !identity.isEvicted(issuer) else { return [.refuse(.evictedInviter)] }
         guard identity.key(of: issuer) != nil else {
-            // The issuer may have joined a moment ago, and be known to others.
+            // The issuer may have just joined, so ask other members for its admission.
             return [.lookUp(issuer), .refuse(.unknownInviter)]
         }
         guard holdsValidToken(identity) else { return [.refuse(.badToken)] }

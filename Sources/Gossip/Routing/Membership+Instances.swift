@@ -1,6 +1,6 @@
 import Model
 
-/// Routes between sessions, arbiter and duplicate detector, which pick one process per key.
+/// Routes events among the components that accept one process instance per node key.
 extension Membership {
     // MARK: Instances of peers
 
@@ -27,7 +27,7 @@ extension Membership {
         case .revived(let proof, let successor):
             accept(packet.boot, of: node, proof, emit: emit)
             if let successor { refuse(successor.boot, of: node, at: successor.address, emit: emit) }
-            // Fetch the revived instance's alive message, which may have been rejected.
+            // Fetch the reinstated instance's alive message, which may have been rejected.
             if table.boot(of: node) != packet.boot {
                 lookUp(node, asking: node, source: packet.source, emit: emit)
             }
@@ -48,15 +48,15 @@ extension Membership {
             return arbitrate(packet, packet.proof(above: .max, at: context.now), emit: emit)
         case .ping(let number, fingerprint, [], piggyback)
         where disseminator.isEmpty && sessions.recordGreeting(packet, table: table):
-            // Neither side has news, so a first probe needs no challenge
-            // (`Docs/Internals/Decisions/0034`). It may be a replay, so its content is ignored, and
-            // the ack is no larger.
+            // Neither side has rumours, so ack this first ping without a challenge
+            // (`Docs/Internals/Decisions/0034`). A replay is harmless: the ping's content is
+            // ignored, and the ack is no larger than the ping.
             let ack = GossipMessage.ack(
                 number: number, memberList: fingerprint, [], piggyback: piggyback)
             send(ack, to: packet.sender, via: .datagram, emit: emit)
         case .challengeAnswer:
-            // The answer is too late. Challenging again would loop while queues are long, and keep
-            // them long. The sender's next packet is challenged instead.
+            // The answer is too late. An immediate new challenge would be late too, and add to the
+            // backlog. The sender's next packet is challenged instead.
             emit(.dropped(reason: "unproven boot"))
         default:
             let (challenge, isHeld) = sessions.hold(

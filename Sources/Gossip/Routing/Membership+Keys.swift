@@ -2,7 +2,7 @@ import Model
 
 /// Routes key-ring changes to the components that they affect, and introductions to and from peers.
 extension Membership {
-    /// To how many members each node relays a ring change; fingerprints and the lock do the rest.
+    /// How many members a key-ring change is relayed to; anti-entropy and the lock reach the rest.
     private static let changeFanout = 6
 
     // MARK: Key-ring changes

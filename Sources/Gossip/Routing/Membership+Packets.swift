@@ -100,7 +100,7 @@ extension Membership {
         case .challenge, .challengeAnswer, .instanceQuestion, .instanceAnswer, .joinReply,
             .joinRefused,
             .joinRequest, .introduction:
-            // Handled earlier, late replies to a finished join, or only for unauthenticated peers.
+            // These are handled earlier, are late join replies, or are for unauthenticated peers.
             emit(.dropped(reason: "out of place"))
         }
     }

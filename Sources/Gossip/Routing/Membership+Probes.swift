@@ -70,8 +70,8 @@ extension Membership {
 
     private mutating func ping(_ probe: Probe, via channel: Channel, emit: (GossipEffect) -> Void) {
         let node = probe.target
-        // A member that was never in contact, or has stopped, may not know this node: the sponsor
-        // may have gone before the admission spread.
+        // A member that was never in contact, or was down, may not know this node: this node's
+        // sponsor may have stopped before gossiping its admission.
         if channel == .stream, sessions[node]?.boot == nil || table.state(of: node) != .alive {
             introduce(to: node, withAdmissions: true, emit: emit)
         }

@@ -10,7 +10,7 @@ struct Disseminator: Sendable {
     private var nextGossip: Instant = .distantFuture
     /// When the last gossip packets went out.
     private var lastGossip: Instant = .zero
-    /// The last member to send an already refuted accusation; its next packet gets the refutation.
+    /// The last member to repeat a refuted accusation; the next packet to it has the refutation.
     private var uninformed: NodeID?
     /// Another component's payload, piggybacked on probes and acks.
     private(set) var payload: [UInt8] = []
@@ -63,7 +63,7 @@ struct Disseminator: Sendable {
         _ alive: AliveStatement, leave: LeaveStatement?, isNewMember: Bool, context: NodeContext
     ) {
         if let leave {
-            // Don't gossip a member that joined and left unseen; fingerprints reveal the gap.
+            // Don't gossip a member first seen after it left; anti-entropy spreads its entry.
             if !isNewMember { spread(.leave(leave), context: context) }
             return
         }
@@ -74,7 +74,7 @@ struct Disseminator: Sendable {
         spread(.alive(alive), context: context)
     }
 
-    /// Dequeues rumours that a sponsor sent by stream; it also updates the nodes gossip skips.
+    /// Dequeues rumours that arrived by stream: the sponsor that sent them spreads them itself.
     mutating func forget(_ rumours: [Rumour]) { queue.drop(rumours) }
 
     /// Notes a member that has missed this node's refutation.
@@ -85,7 +85,7 @@ struct Disseminator: Sendable {
         joiners.welcome(joiner, until: Disseminator.sponsorshipEnd(context), at: context.now)
     }
 
-    /// Drops the rumours queued from the sponsor's member list; others get them elsewhere.
+    /// Drops the rumours queued by merging the sponsor's member list; they need no gossip.
     mutating func didJoin(at now: Instant) {
         queue = RumourQueue()
         joiners = RecentJoiners()
@@ -102,7 +102,7 @@ struct Disseminator: Sendable {
 
     // MARK: Output
 
-    /// The rumours for a probe or ack, and the payload if rumours about the receiver leave room.
+    /// The rumours for a probe or ack, and the piggyback payload if there is room for it.
     mutating func load(
         for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
         context: NodeContext
@@ -193,7 +193,7 @@ struct Disseminator: Sendable {
         let targets = table.drawOthers(
             fanout, using: &context.random, skippedMax: GossipConfiguration.recentJoinersMax
         ) { joiners.hasSponsor($0, at: now) }
-        // Every member gets the rumours from a sponsor.
+        // All members get these rumours from a sponsor, so there is nothing to gossip.
         if targets.isEmpty { queue = RumourQueue() }
         return targets
     }

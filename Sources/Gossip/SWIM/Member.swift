@@ -11,7 +11,7 @@ struct Member: Sendable {
     var leave: LeaveStatement?
     /// Why the member is suspect or dead.
     var accusations = Accusations()
-    /// The timer since the first accusation; a single one by another node leaves the state alive.
+    /// The timer since the first accusation; one peer's accusation alone leaves the member alive.
     var suspicion: Suspicion?
 
     var aliveMessageLimit: RateLimit?

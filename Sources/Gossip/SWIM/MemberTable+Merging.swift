@@ -14,9 +14,10 @@ extension MemberTable {
 
     // MARK: Alive messages
 
-    /// Checks that an alive message is new, signed and within its subject's rate limit; decodes its metadata.
+    /// Checks that an alive message is new, signed and within its subject's rate limit; decodes its
+    /// metadata.
     ///
-    /// The message of an evicted member is stored at once, only to be listed.
+    /// An evicted member's message is stored at once, only so that the member appears in listings.
     mutating func screen(
         _ alive: AliveStatement, identity: Identity, context: NodeContext,
         emit: (GossipEffect) -> Void

@@ -16,7 +16,7 @@ package struct NodeReport: Hashable, Sendable {
     package var missingFiles: [UInt32] = []
     /// The task or array for which the node keeps room.
     package var keptRoom: TaskID?
-    /// A multi-node task that does not fit here, although the reservations suggest it would.
+    /// A multi-node task that does not fit on this node, although the task table shows room.
     package var shortOf: TaskID?
     /// The daemon's options; `nil` before `FeatureLevel.release4`, and if they did not fit.
     package var options: NodeOptions?

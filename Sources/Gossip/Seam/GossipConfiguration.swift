@@ -52,8 +52,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     ///
     /// At 30 % loss, six make one probe in 250 fail instead of one in nine.
     package var pingsPerProbe = 6
-    /// A rumour is sent this many times, times log₁₀ of the cluster's size, rounded up (λ of SWIM
-    /// §4.1).
+    /// Each rumour is sent ⌈factor × log₁₀(cluster size)⌉ times (λ of SWIM §4.1).
     package var retransmitFactor = 4.0
     /// The minimum number of sends per rumour; one lost packet matters more in a small cluster.
     package var retransmitMin = 8
@@ -77,7 +76,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     package static let newsForJoinersMax = 1_024
     /// The most queued rumours; beyond this, the most often sent are dropped.
     package static let rumoursMax = 4_096
-    /// The largest payload of a datagram for other parts of the node, in bytes.
+    /// The largest datagram payload that other components may send, in bytes.
     package static let datagramPayloadSizeBytesMax =
         Channel.datagramSizeBytesMax - Envelope.overheadSizeBytes(via: .datagram) - 8
     /// How many packets of one source address are verified in a second.
@@ -90,8 +89,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     package static let sourcesMax = 4_096
     /// How many joiners are answered in a second.
     package static let unauthenticatedPerSecondMax = 128
-    /// How many lookups per second this node sends for data that members mentioned but did not
-    /// send.
+    /// How many lookups of missing admissions this node sends per second.
     package static let questionsPerSecondMax = 20
     /// How many accusations this node refutes per second; each costs a write on every node's disk.
     ///

@@ -20,8 +20,8 @@ package enum GossipMutation: String, MutationSwitch {
     /// A node's newest process instance is accepted without querying the known one, so a copy of a
     /// data directory displaces the original.
     case believesNewest
-    /// A reply to an earlier query counts as proof that the known process instance runs, so a node
-    /// that has moved is refused as a duplicate.
+    /// A stale reply counts as proof that a node's old process still runs, so a node that has moved
+    /// is refused as a duplicate.
     case believesOldAnswers
     /// A node stops on one member's unverified refusal, so one stolen key can stop all nodes.
     case obeysRefusal

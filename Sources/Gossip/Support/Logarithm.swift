@@ -15,6 +15,6 @@ enum Logarithm {
         return 2 * sum + Double(value.exponent) * 0.693_147_180_559_945_3
     }
 
-    /// log₁₀(n), at least 1: the factor by which gossip takes longer among n nodes.
+    /// log₁₀(n), at least 1: how gossip's spreading time scales with n nodes.
     static func scale(_ n: Int) -> Double { max(1, natural(n) / natural(10)) }
 }

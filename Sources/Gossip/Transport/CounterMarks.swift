@@ -16,7 +16,7 @@ struct CounterMarks: Hashable, Sendable {
         newerAt = now
     }
 
-    /// The counter at least one interval ago, and at most two.
+    /// The packet counter as it was one to two intervals ago.
     mutating func floor(at now: Instant, counter: UInt64) -> UInt64 {
         note(counter, at: now)
         return older

@@ -21,9 +21,9 @@ struct AuthenticPacket {
     var source: PeerAddress { raw.source }
     var channel: Channel { raw.channel }
 
-    /// Makes this packet a proof that its process instance runs.
+    /// Makes a proof from this packet that its process instance is running.
     ///
-    /// Counters up to `floor`, capped just below this packet's, stay untrusted.
+    /// Counters up to `floor`, but below this packet's, are rejected as replays.
     func proof(above floor: UInt64, at now: Instant) -> PeerSession.Proof {
         PeerSession.Proof(
             at: now, floor: min(floor, counter - 1), counter: counter, source: source,

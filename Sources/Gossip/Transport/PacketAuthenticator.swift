@@ -2,7 +2,7 @@ import Model
 
 /// Checks incoming packets, cheapest check first: size, rate, replay, encryption, signature.
 ///
-/// An unauthenticated peer is heard only on a stream, and only with a join request or an introduction.
+/// An unauthenticated peer may send only a join request or an introduction, and only by stream.
 struct PacketAuthenticator: Sendable {
     enum Verdict {
         case authentic(AuthenticPacket)
@@ -25,8 +25,8 @@ struct PacketAuthenticator: Sendable {
         case undecryptable(Envelope)
     }
 
-    // A datagram can carry any source address and a stream cannot. With separate limits, a flood of
-    // datagrams does not use up what a member may send by stream.
+    // A datagram's source address can be spoofed, and a stream's cannot. Separate limits keep a
+    // datagram flood from using up a member's stream allowance.
     private var datagramLimiter: SourceLimiter
     private var streamLimiter: SourceLimiter
     /// Limits join requests and introductions, from all sources together.
@@ -136,8 +136,8 @@ struct PacketAuthenticator: Sendable {
         return unauthenticatedLimit.admits(at: now) ? .foreignJoinRequest(request) : .drop("busy")
     }
 
-    /// An evicted node's packets are dropped unread, except a join request: its answer tells the operator
-    /// why the join fails.
+    /// Drops an evicted node's packet unread, except a join request, whose answer tells the
+    /// operator why the join fails.
     private mutating func evicted(
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {

@@ -3,9 +3,9 @@ import Model
 /// The process instances (boot IDs) of one peer: the accepted one with its replay windows, former
 /// ones, and unproven ones.
 ///
-/// A new instance must answer a challenge before its packets count. If another one is known, that
-/// one must have left its address or be silent. A replaced instance that proves itself again takes
-/// its place back, because it was there first.
+/// A new instance must answer a challenge before its packets count. It replaces a known instance
+/// only if that has left its address or is silent. A replaced instance that answers a challenge is
+/// reinstated, because it was there first.
 struct PeerSession: Sendable {
     /// A boot ID that has not yet shown that it is alive.
     struct Pending: Sendable {
@@ -53,7 +53,7 @@ struct PeerSession: Sendable {
     /// Former boot IDs, the latest last.
     private(set) var retired: [Former] = []
     private(set) var pending: [Pending] = []
-    /// The one probe that was answered before any boot ID had proven itself.
+    /// The one ping that was acked without a challenge, before any instance was accepted.
     private var greeting: (boot: BootID, counter: UInt64)?
     private var formerLimit: RateLimit?
     private var memberListLimit: RateLimit?
@@ -86,7 +86,7 @@ struct PeerSession: Sendable {
         if let greeting, greeting == (boot, counter) { return false }
         if boot == self.boot { return window(channel).accepts(counter) }
         guard isRetired(boot) else { return true }
-        // A stream frame proves nothing here, and must not use up the datagrams' rate limit.
+        // Only a datagram can reinstate an instance, so stream frames must not use up the limit.
         guard channel == .datagram else { return false }
         return PeerSession.admits(&formerLimit, PeerSession.formerPerSecondMax, at: now)
     }

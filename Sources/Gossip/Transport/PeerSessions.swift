@@ -21,8 +21,8 @@ struct PeerSessions: Sendable {
         case proven(PeerSession.Proof)
         /// A replaced instance has answered a challenge sent after its successor was accepted.
         ///
-        /// It is running and was there first, so it takes its place again. The successor is a
-        /// duplicate, or an earlier instance whose proof came late; it is named if it has another
+        /// It is running and was there first, so it is reinstated. `successor` is the instance that
+        /// it displaces (a duplicate, or an earlier one whose proof came late), if that has another
         /// address.
         case revived(PeerSession.Proof, successor: Instance?)
         /// The packet is from a new instance that has not answered a challenge.
@@ -229,8 +229,8 @@ struct PeerSessions: Sendable {
 
     /// Challenges a dead member at one of its earlier addresses.
     ///
-    /// The instance accepted last may have been a duplicate, and the original may know only a
-    /// duplicate of this node.
+    /// This node may have accepted a duplicate of the member, while the original still runs there
+    /// and has accepted a duplicate of this node.
     mutating func challengeEarlierAddress(
         of node: NodeID, table: MemberTable, key: NodeKey, context: inout NodeContext
     ) -> Outgoing? {
@@ -276,7 +276,7 @@ struct PeerSessions: Sendable {
 
     // MARK: Helpers
 
-    /// A packet of a replaced instance is a replay, unless that instance is still running.
+    /// Treats a replaced instance's packet as a replay, unless that instance is still running.
     private func classifyRetired(
         _ packet: AuthenticPacket, key: NodeKey, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> Verdict {
@@ -317,7 +317,7 @@ struct PeerSessions: Sendable {
         return .toAddress(.challenge(number: nonce, boot: boot), node, at: address, via: channel)
     }
 
-    /// A challenge is never larger than the packet that causes it, so this node cannot amplify a flood.
+    /// Whether a packet is at least as large as a challenge, which prevents traffic amplification.
     ///
     /// The sender of a smaller packet is challenged when it sends a larger one.
     private func isLargeEnoughToChallenge(_ packet: AuthenticPacket) -> Bool {

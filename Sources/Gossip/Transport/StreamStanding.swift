@@ -4,7 +4,7 @@ package import Model
 package enum StreamStanding: Hashable, Sendable {
     /// A member, under its newest key.
     case member(NodeID)
-    /// A non-member, which may only briefly ask to join or present a new key, in limited frames.
+    /// A non-member, which may only ask to join or present a new key, briefly and in small frames.
     case unauthenticated(NodeID, frameSizeBytesMax: Int)
     /// A node using a key it has since rotated; it is notified and treated as unauthenticated.
     case retired(NodeID, frameSizeBytesMax: Int)

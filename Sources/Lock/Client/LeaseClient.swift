@@ -38,9 +38,7 @@ struct LeaseClient: Sendable {
     private(set) var renewals = RenewalTracker()
     /// The session and the end of its lease; `nil` when nothing lease-bound may run.
     private(set) var session: LockSession?
-    /// Whether another machine has this node's identity.
-    ///
-    /// The client then lets its lease run out.
+    /// Whether another machine has this node's identity; if so, the lease is left to expire.
     private(set) var isHalted = false
     /// The node's latest session, as far as it knows.
     private var lastSession: SessionID?
@@ -48,7 +46,7 @@ struct LeaseClient: Sendable {
     private var leaseLength: Duration
     /// The claims of the session, as far as this node was told.
     private var claims: Set<ContainerID> = []
-    /// A shorter lease limit yet to be confirmed, and whether the guard has its deadline.
+    /// A shortened lease not yet confirmed to the leader, and whether the guard has its deadline.
     private var adoption: (limit: LeaseLimit, isGuarded: Bool)?
     /// Whether the disk still lacks a record of which machine it is on.
     private var needsMachineMark = false
@@ -113,7 +111,7 @@ struct LeaseClient: Sendable {
     /// Queued requests carry over.
     mutating func enterNewGeneration() { lastSession = nil }
 
-    /// Returns, once, the row that ties a disk without a session to this machine.
+    /// Returns, once, the row that records this machine's ID on a disk that has no session yet.
     mutating func takeMachineMark() -> [DurableWrite] {
         guard needsMachineMark else { return [] }
         needsMachineMark = false
@@ -255,7 +253,7 @@ struct LeaseClient: Sendable {
         if adoption?.limit == limit { adoption?.isGuarded = true }
     }
 
-    /// Returns the shortened limit, once, when both the guard and the disk have its deadline.
+    /// Returns the lease limit to confirm, once, when the guard and the disk have its deadline.
     mutating func takeAdoptedLimit(writes: LockWriteQueue) -> LeaseLimit? {
         guard adoption?.isGuarded == true,
             writes.count(ofRow: LockSessionRow.key) == 0
@@ -302,8 +300,8 @@ struct LeaseClient: Sendable {
         opening = nil
         guard !isHalted else { return .none }
         guard case .opened(let kept, let length, let elsewhere) = answer.result else {
-            // Either the disk did not know the node's last session, or the ID was taken, which
-            // cannot happen by chance. Ask again with another ID.
+            // The request named the wrong previous session, or its ID was taken (never by chance).
+            // Retry with another ID.
             if case .succeeds(let last) = answer.result { lastSession = last }
             requestSession(keeping: requested.kept, using: &random)
             return .sendRequest
@@ -361,8 +359,8 @@ struct LeaseClient: Sendable {
         emit(.released(claim.task, claim.token))
     }
 
-    /// Stores the session on disk; only a shortened lease must wait for the write, since otherwise
-    /// a stale row merely ends the lease early.
+    /// Stores the session on disk; a stale row normally just ends the lease early, so only
+    /// shortening a lease waits for this write.
     private mutating func store(
         _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {
@@ -386,7 +384,7 @@ struct LeaseClient: Sendable {
     /// The start of the current lease: when its request or renewal was sent.
     private var leaseStart: Instant? { session.map { $0.leaseUntil - trustedLength } }
 
-    /// A node without claims loses nothing when its lease ends, so it renews less often.
+    /// The time between renewals; longer without claims, since a lapse then loses nothing.
     private var renewalInterval: Duration {
         claims.isEmpty
             ? leaseLength * LockConfiguration.idleRenewalShare

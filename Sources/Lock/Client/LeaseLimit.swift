@@ -11,7 +11,7 @@ package struct LeaseLimit: Hashable, Sendable {
     package let session: SessionID
     /// The length of leases from now on.
     let length: Duration
-    /// Identifies the leader's term and its latest length change; the confirmation echoes it.
+    /// Identifies the leader's term and last lease-length change; the confirmation echoes it.
     let nonce: UInt64
     /// The leader that asks.
     let leader: NodeID

@@ -59,9 +59,9 @@ struct RenewalTracker: Sendable {
         if forgettingUnanswered { unanswered = [:] }
     }
 
-    /// Moves the next renewal forward to `time`.
+    /// Brings the next renewal forward to `time`.
     ///
-    /// It is urgent if that time has passed.
+    /// If that time has passed, the renewal is not batched.
     mutating func advance(to time: Instant, at now: Instant) {
         guard time < due ?? .distantFuture else { return }
         isUrgent = time <= now

@@ -1,6 +1,6 @@
 import Model
 
-/// Tracks since when each absent node with waiting claims has certainly had no lease.
+/// Tracks absent nodes whose claims are kept for them, and since when each has had no lease.
 ///
 /// The leader counts from the expiry of the node's session, or from its own election if that is
 /// later: no node could return while there was no leader. Other members only display its counts.
@@ -22,9 +22,9 @@ struct Absences: Sendable {
     static let countMax = 40
     /// The longest absence that is announced; no patience is longer.
     static let lengthMax = TaskSpec.patienceMax
-    /// The pause between announcements that have no news, in request timeouts.
+    /// The interval between unchanged announcements, in request timeouts.
     private static let pause = 5
-    /// After how many request timeouts without an announcement the counts are dropped.
+    /// Announced absences expire after this many request timeouts unless repeated.
     private static let validity = 16
 
     private let requestTimeout: Duration
@@ -63,13 +63,13 @@ struct Absences: Sendable {
         for count in counts { begun[count.node] = Absence(start: now - count.length) }
     }
 
-    /// Drops the counts if no leader has repeated them.
+    /// Drops the announced absences if no leader has repeated them in time.
     mutating func expire(at now: Instant) {
         if !begun.isEmpty, now - updatedAt > requestTimeout * Self.validity { reset() }
     }
 
-    /// Computes each absence; if a duplicate replaced the node's session, it starts a lease later,
-    /// since the old lease may still be valid.
+    /// Computes each node's absence; if a duplicate replaced its session, the absence starts one
+    /// lease later, since the old lease may still be valid.
     private func absences(in table: LockTable, at now: Instant) -> [NodeID: Absence] {
         guard !table.isRecovering || table.mutation.isOn(.dropsWhileRecovering) else { return [:] }
         let present = Set(table.sessions.values.map(\.node))

@@ -40,8 +40,8 @@ struct Leadership: Sendable {
 
     mutating func didAnnounceGeneration(at now: Instant) { announcedAt = now }
 
-    /// Whether to announce the generation again; it repeats once per lease, so that members of
-    /// another generation get it despite lost messages.
+    /// Whether to announce the generation again; announcing once per lease reaches members of other
+    /// generations despite lost messages.
     func isAnnouncementDue(leaseLength: Duration, at now: Instant) -> Bool {
         now - announcedAt >= leaseLength
     }

@@ -47,9 +47,9 @@ struct LeaseService: Sendable {
         let own: LockOperation?
     }
 
-    /// The kinds of the leader's own operations.
+    /// The kinds of operation that the leader proposes itself.
     ///
-    /// At most one of each is in the log unapplied.
+    /// At most one of each kind is pending in the log.
     private enum Maintenance: Hashable, Sendable {
         case expiry(SessionID)
         case drop(ContainerID)
@@ -167,9 +167,8 @@ struct LeaseService: Sendable {
         }
         let predecessor = replaced.removeValue(forKey: Requester(of: request))
         for session in entry.openedSessions {
-            // The session is new, so no other lease was promised for it. But it must outlast its
-            // predecessor, whose lease may be longer: claims that wait for the predecessor can be
-            // freed when this session ends.
+            // A new session must not expire before its predecessor, whose lease may be longer: this
+            // session's expiry can free claims that wait for the predecessor.
             let inherited = predecessor.map { expiry(of: $0, in: table) } ?? now
             expiries[session] = max(
                 now + LockConfiguration.leaderLease(table.leaseLength), inherited)
@@ -195,7 +194,7 @@ struct LeaseService: Sendable {
     mutating func readConfirmed(_ context: UInt64, table: LockTable, at now: Instant) -> Verdict? {
         guard let renewal = reads.removeValue(forKey: context) else { return nil }
         let mutation = configuration.mutation
-        // The proposed replacement has already recorded how long this lease lasts at most.
+        // Don't extend a lease whose end is already recorded in a proposed replacement session.
         if replaced.values.contains(renewal.session), !mutation.isOn(.renewsReplaced) { return nil }
         let isExpiring = isExpiring(renewal.session) && !mutation.isOn(.renewsExpiring)
         let isEvicted =
@@ -244,7 +243,8 @@ struct LeaseService: Sendable {
         return limits
     }
 
-    /// Shortens the promised expiry, because holder and guard have adopted the current length.
+    /// Brings a session's expiry forward, once its holder and guard have adopted the current
+    /// length.
     ///
     /// The nonce shows that they did so at this leader's request, and that no longer lease has been
     /// granted since.
@@ -260,7 +260,7 @@ struct LeaseService: Sendable {
 
     /// Whether the node's confirmation is enough to shorten this session's expiry.
     ///
-    /// It is not if claims wait on another machine: the expiry also covers the predecessor's lease.
+    /// Not if the node has claims on another machine: the expiry also covers that machine's lease.
     private func mayShorten(_ session: SessionID, of node: NodeID, in table: LockTable) -> Bool {
         table.isCurrent(session, of: node)
             && (table.waiting[node] == nil || configuration.mutation.isOn(.shortensForCopies))
@@ -303,7 +303,7 @@ struct LeaseService: Sendable {
         return isOver || areAllLeasesShort(in: log.table, at: now) ? .settleLeaseLength : nil
     }
 
-    /// Whether all leases are known to be short; a lost generation's cannot be confirmed.
+    /// Whether no lease can exceed the current length; never during a quorum recovery.
     private func areAllLeasesShort(in table: LockTable, at now: Instant) -> Bool {
         let mutation = configuration.mutation
         guard !table.isRecovering || mutation.isOn(.settlesWhileRecovering) else { return false }

@@ -21,9 +21,9 @@ struct LockCountdowns: Sendable {
 
     /// How many leases are announced; that many fit a datagram.
     static let leasesMax = 40
-    /// The pause between announcements, in request timeouts, if the times have changed and if not.
+    /// The announcement interval in request timeouts, for changed and for unchanged countdowns.
     private static let pauses = (changed: 2, unchanged: 5)
-    /// After how many request timeouts without an announcement the times are dropped.
+    /// Announced countdowns expire after this many request timeouts unless repeated.
     private static let validity = 16
 
     private let requestTimeout: Duration
@@ -64,7 +64,7 @@ struct LockCountdowns: Sendable {
         updatedAt = now
     }
 
-    /// Drops a recovery that is over, and all times if no leader has repeated them.
+    /// Drops a finished recovery countdown, and all countdowns that no leader has repeated.
     mutating func expire(at now: Instant) {
         guard recoveryEnd != nil || !leaseEnds.isEmpty else { return }
         let isStale = now - updatedAt > requestTimeout * Self.validity

@@ -37,7 +37,7 @@ extension LockResult {
     /// How long the client should wait before it asks again for a task that another session holds.
     func retryDelay(in table: LockTable, leases: LeaseService?, at now: Instant) -> Duration {
         guard case .held(_, _, let session) = self else { return .zero }
-        // A claim that waits for its node has no predictable end.
+        // A claim that is kept for an absent node has no predictable end.
         guard table.sessions[session] != nil else { return table.leaseLength }
         return max((leases?.expiry(of: session, in: table) ?? .distantFuture) - now, .zero)
     }

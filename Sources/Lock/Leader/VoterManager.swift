@@ -3,7 +3,7 @@ import Raft
 
 /// The leader's view of who should vote: it tracks departures and unresponsive nodes for `VoterChoice`.
 struct VoterManager: Sendable {
-    /// How many requests a leaving node may miss before it counts as staying.
+    /// A node's request to leave expires after this many request timeouts unless repeated.
     private static let leavingRequests = 10
     /// How long an unresponsive node is passed over, in multiples of `replaceAfter`.
     private static let passedOverFactor = 10
@@ -94,8 +94,8 @@ struct VoterManager: Sendable {
             let heard = max(lastHeard[voter] ?? since, aliveSince(voter) ?? .zero)
             unresponsive[voter] = now - heard >= timeout && members.isReachable(voter) ? now : nil
         }
-        // A change waits for new voters to catch up, but not forever. Those that have caught up
-        // are only waiting for the others.
+        // After a timeout, mark new voters that have not caught up as unresponsive. The others are
+        // only waiting for them.
         guard let wanted, now - wanted.since >= timeout * 2 else { return }
         for node in wanted.voters
         where !engine.members.voters.contains(node) && !engine.hasCaughtUp(node) {

@@ -1,10 +1,10 @@
 import Model
 
-/// The birth dots of garbage-collected tasks that the log has not recorded yet.
+/// The submission dots of garbage-collected tasks that the log has not recorded yet.
 ///
 /// All voters and learners keep them, because any may be the next leader.
 struct CollectionBacklog: Sendable {
-    /// The most birth dots buffered; further tasks keep their entry until the leader asks again.
+    /// The most dots buffered; further tasks keep their lock entry until the leader asks again.
     static let countMax = 65_536
 
     private var births: Set<BirthDot> = []
@@ -29,7 +29,7 @@ struct CollectionBacklog: Sendable {
     /// Clears the backlog, which was for an earlier generation's log.
     mutating func enterNewGeneration() { births = [] }
 
-    /// Returns the next `collect` to propose; once empty, asks again for dots that overflowed.
+    /// The next `collect` to propose; an emptied backlog asks again for the dots it had to drop.
     mutating func nextOperation(
         recorded: BirthIntervals, emit: (LockEffect) -> Void
     ) -> LockOperation? {

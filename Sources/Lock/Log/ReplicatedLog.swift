@@ -162,7 +162,7 @@ struct ReplicatedLog: Sendable {
         }
         appliedSizeBytes += bytes.count
         let opening = payload.request.operations.compactMap { operation -> SessionID? in
-            // A session of an earlier term may have been renewed since, and for a longer lease.
+            // Skip sessions of earlier terms: another leader may have given them a longer lease.
             guard case .openSession(let session, _, _, _) = operation, term == engine.term else {
                 return nil
             }
@@ -171,8 +171,8 @@ struct ReplicatedLog: Sendable {
         let before = clock(at: now)
         var notices: [LockTable.Notice] = []
         let results = table.apply(payload, index: index) { notices.append($0) }
-        // The leader's clock keeps running: it stamped the entry at its proposal, and the commit
-        // took time too. All other nodes take the time from the entry.
+        // The leader keeps its running clock, which is ahead of the entry's stamp by the commit
+        // time. All other nodes take the time from the entry.
         let lead = isLeading && before > table.clock ? before - table.clock : 0
         resetClock(at: now - .nanoseconds(Int64(clamping: lead)))
         return .applied(
@@ -221,9 +221,9 @@ struct ReplicatedLog: Sendable {
     /// Lets the lock clock run on from the table's latest stamp, starting at `time`.
     mutating func resetClock(at time: Instant) { clockSample = time }
 
-    /// A new leader resets its clock unless it has applied everything but its own first entry.
+    /// Resets the lock clock if this new leader has unapplied entries besides its own first one.
     ///
-    /// Other leaders stamped the unapplied entries, and their clocks may be far behind this one.
+    /// Other leaders stamped those entries, and their clocks may be far behind this one.
     mutating func didBecomeLeader(at now: Instant) {
         if engine.appliedIndex + 1 < engine.lastIndex { resetClock(at: now) }
     }

@@ -5,7 +5,7 @@ import Raft
 struct ForcedGeneration: Sendable {
     /// The size of the range from which a new generation number is drawn.
     static let spread: UInt32 = 1 << 12
-    /// How far a node skips ahead if its disk has lost the latest generation.
+    /// How many generation numbers a node skips if its disk has lost the current one.
     static let lostLogStep: UInt32 = 1 << 15
 
     let table: LockTable
@@ -18,8 +18,8 @@ struct ForcedGeneration: Sendable {
     static func drawNumber(
         after log: ReplicatedLog, known: LockRecovery, using random: inout SeededGenerator
     ) -> UInt32? {
-        // A node whose disk lost the generation reads it from fencing tokens. Later generations may
-        // have issued no token, so it skips far ahead.
+        // If the disk lost the generation number, recover it from fencing tokens. Later generations
+        // may have issued no token, so then skip far ahead.
         let highest = log.generation.addingReportingOverflow(GenerationGate.stepMax)
         let inTokens = known.generation(upTo: highest.overflow ? .max : highest.partialValue)
         let drawn = UInt32(random.next() % UInt64(spread))

@@ -2,13 +2,14 @@ import Model
 
 /// Decides what to do with a message of another generation of the lock.
 ///
-/// Messages name their generation, except in the first. A node rejects earlier generations. While
-/// in contact with a quorum, it accepts a later generation only from that one's leader.
+/// Messages carry their generation, unless it is the first. A node rejects earlier generations.
+/// While in contact with a quorum, it accepts a later generation only from that generation's
+/// leader.
 struct GenerationGate: Sendable {
     enum Action: Sendable {
         case deliver
         case drop
-        /// The sender is in an earlier generation. Answer with a redirect, which names this one.
+        /// The sender is in an earlier generation: send it a redirect with the current one.
         case redirect
         /// Enter the message's generation, then deliver it.
         case follow
@@ -20,7 +21,7 @@ struct GenerationGate: Sendable {
     ///
     /// No node has missed that many recoveries.
     static let stepMax: UInt32 = 1 << 20
-    /// How far ahead a generation forced beside or after this one can be, with a margin.
+    /// The largest jump in generation number that one forced quorum causes, plus a margin.
     private static let usualStepMax: UInt32 = 1 << 13
     /// The minimum time in a generation before a step above `usualStepMax`.
     private static let largeStepInterval: Duration = .seconds(60)
@@ -79,9 +80,9 @@ struct GenerationGate: Sendable {
         if !isForcedHere { followedAt = now }
     }
 
-    /// Limits how fast the generation can rise.
+    /// Whether to accept a jump of `step` generations now; this limits how fast the number rises.
     ///
-    /// No quorum can be forced after the last generation, so reaching it must take an attacker
+    /// Once the numbers run out no quorum can be forced, so exhausting them must take an attacker
     /// days.
     private func isCredible(step: UInt32, at now: Instant) -> Bool {
         guard step <= Self.stepMax else { return false }
@@ -93,8 +94,8 @@ struct GenerationGate: Sendable {
 
     /// Handles a second live lock, as after operators forced a quorum in two partitions.
     ///
-    /// Of two forced generations the later one stays. The first generation never gives way, because a
-    /// single member that lies could otherwise end it.
+    /// Of two forced generations, the later one wins. A node in generation 1 never switches,
+    /// because one malicious member could otherwise end that generation.
     private mutating func meetOtherLock(
         _ generation: UInt32, leader: NodeID, view: QuorumView, at now: Instant,
         emit: (LockEffect) -> Void

@@ -90,7 +90,7 @@ package struct LockRecovery: Sendable {
 package enum RecoveryRefusal: Hashable, Sendable {
     /// Generation numbers are exhausted, which takes days of forged messages.
     case noGenerationLeft
-    /// The node lost its log, so it does not know the voters, and other members may.
+    /// The node lost its log and does not know the voters, but a reachable member may know them.
     case lostLog
     /// A majority of the voters is reachable, and may still recover.
     case voters(inReach: Int, of: Int)
@@ -164,7 +164,7 @@ extension LockTable {
                 endWait(of: task, for: node)
                 lose(task, notice: notice)
             }
-            // The node may still have a valid session in this generation.
+            // An evicted node's claims stay held if it still has a session in this generation.
             freeIfEvicted(node, notice: notice)
         }
         return .done

@@ -40,7 +40,7 @@ struct QuorumRecovery: Sendable {
     /// How long a voter may know no leader and send no Raft message before it counts as having lost
     /// its vote, because its disk has lost the log or is a copy.
     static let idleVoterTimeout: Duration = .seconds(60)
-    /// How many polling rounds over all voters a voter's last answer stays valid.
+    /// For how many rounds of asking all voters a "no leader" answer stays valid.
     ///
     /// This allows one lost answer. A voter silent for longer may follow a leader unknown here.
     private static let idleVoterRounds = 2
@@ -190,10 +190,10 @@ struct QuorumRecovery: Sendable {
         let present = voters.filter { voter in
             let since = idleSince(voter, voterCount: voters.count, at: now)
             let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
-            // Trust idleness only if this node is an up-to-date voter: others get no Raft messages.
+            // Only an up-to-date voter can tell that a voter is idle: others get no Raft messages.
             return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
         }
-        // A reachable majority is of no use if its voters have lost committed entries.
+        // A reachable majority forbids recovery, unless this voter has lost committed entries.
         guard present.count <= voters.count / 2 || isVoter && isBehind else {
             return .voters(inReach: present.count, of: voters.count)
         }

@@ -59,9 +59,7 @@ struct RollbackGuard: Sendable {
     private var grace: GracePeriod?
     /// The highest watermark that a known voter has signed.
     private(set) var watermark: CommitWatermark?
-    /// Watermarks of members that are not known to vote, one each.
-    ///
-    /// They only affect elections.
+    /// The watermark of each member that is not a known voter; used only to restrict elections.
     private var unproven: [NodeID: CommitWatermark] = [:]
 
     /// Restores the watermark and starts the poll.
@@ -120,7 +118,7 @@ struct RollbackGuard: Sendable {
         guard let until = grace?.until, until <= now else { return }
         grace = nil
         verifyLog(view: view, emit: emit)
-        // A node that knows no other voter cannot tell whether it still is the only one.
+        // Keep them if no other voter is known: this node may no longer be the only one.
         if !view.knowsNoOtherVoter { unproven = [:] }
     }
 
@@ -157,7 +155,7 @@ struct RollbackGuard: Sendable {
 
     // MARK: Watermarks
 
-    /// Asks for the signature of a received watermark to be checked, if the watermark would count.
+    /// Requests a signature check of a received watermark, unless it would be ignored anyway.
     mutating func receive(
         unchecked heard: CommitWatermark, from sender: NodeID, view: QuorumView,
         emit: (LockEffect) -> Void
@@ -206,7 +204,7 @@ struct RollbackGuard: Sendable {
             guard !mutation.isOn(.leadsBehind) else { return .deliver }
             let candidate = RaftLogEnd(term: term, index: index)
             if isBehind(candidate) { return .dropAndSendWatermark }
-            // Once this node's log is as long as the longest, the engine's own check is enough.
+            // If this node has the longest reported log, Raft's own up-to-date check is enough.
             return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
         case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
             // The node may have learned during its campaign that its log lacks entries.
@@ -259,8 +257,8 @@ struct RollbackGuard: Sendable {
 
     /// The reachable members that seem to have led since this node's log was written, sorted.
     ///
-    /// Each has signed a watermark that another member relayed, so one liar is not enough. They are
-    /// asked for the leader as voters are.
+    /// Each signed a watermark that another member relayed, so one malicious member cannot fake
+    /// this. Like voters, they are asked who leads.
     func laterLeaders(view: QuorumView) -> [NodeID] {
         relayedSigners.filter { signer in
             view.members.isReachable(signer) && !view.voters.contains(signer)

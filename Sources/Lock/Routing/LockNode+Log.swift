@@ -24,7 +24,7 @@ extension LockNode {
         case .drop: break
         case .dropAndSendWatermark: sendWatermark(to: sender, emit: emit)
         case .deliver:
-            // A voter that answers but stores nothing must be replaced like a silent one.
+            // A voter that replies but stores no entries counts as silent, so that it is replaced.
             if !log.engine.showsNoProgress(message, from: sender) {
                 leadership?.voters.didHear(sender, engine: log.engine, at: now)
             }
@@ -135,7 +135,7 @@ extension LockNode {
         guard leader != nil else { return }
         if isLeader {
             announceGeneration(at: now, emit: emit)
-            // The length must be in the log before any session that this leader opens.
+            // The lease length must be in the log before any session that this leader opens.
             proposeLeaseLength(at: now, emit: emit)
         }
         resend(at: now, emit: emit)

@@ -7,7 +7,7 @@ extension LockNode {
         _ bytes: [UInt8], from sender: NodeID, via channel: Channel, at now: Instant,
         emit: (LockEffect) -> Void
     ) {
-        // Nothing from another machine with this node's identity can be trusted.
+        // A sender with this node's own ID is a duplicate, and is not trusted.
         guard sender != id, var message = try? LockMessage(decoding: bytes) else { return }
         var generation: UInt32 = 1
         if case .ofGeneration(let later, let inner) = message {

@@ -49,7 +49,7 @@ extension LockNode {
         }
     }
 
-    /// Updates the leader's counts, and tells the members when that is due.
+    /// Updates the absences on the leader, and announces them to the members when due.
     mutating func countAbsences(at now: Instant, emit: (LockEffect) -> Void) {
         guard isLeader else { return }
         let (isNew, counts) = absences.lead(log.table, at: now)

@@ -11,7 +11,7 @@ extension LockNode {
         for node in nodes {
             let isVoter = voters.contains(node)
             send(.askWatermark, to: node, via: isVoter ? .stream : .datagram, emit: emit)
-            // The voter may have asked before this node was up.
+            // Send the log end unasked: the voter may have polled before this node was up.
             if isVoter { sendLogEnd(to: node, emit: emit) }
         }
     }

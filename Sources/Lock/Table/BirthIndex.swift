@@ -1,13 +1,14 @@
 import Model
 
-/// Maps birth dots to unclaimed tasks, so that collecting a few tasks need not scan all entries.
+/// Indexes unclaimed tasks by submission dot, so that collecting a few need not scan all entries.
 ///
 /// It is derived from the entries, so it always compares equal and is never encoded.
 struct BirthIndex: Hashable, Sendable {
     private var tasks: [BirthDot: TaskID] = [:]
-    /// Whether no two tasks have ever shared a birth dot.
+    /// Whether no two tasks have ever shared a submission dot.
     ///
-    /// Only faulty nodes cause that; replicas must not diverge depending on which task came last.
+    /// Only faulty nodes share one. The index then depends on insertion order, and using it would
+    /// make replicas diverge.
     private var isExact = true
 
     /// Changes or removes the birth dot under which an unclaimed task is indexed.

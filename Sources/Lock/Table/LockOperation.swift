@@ -2,8 +2,8 @@ import Model
 
 /// An operation on the lock table; a log entry holds one request of several.
 enum LockOperation: Hashable, Sendable {
-    /// Open a session that replaces `after`, the node's last one, live or not. Of its claims made
-    /// `on` the same machine, those in `keeping` move over and the rest are released.
+    /// Open a session that replaces `after`, the node's last one, live or not. Of the claims made
+    /// on the same machine, those in `keeping` move over and the rest are released.
     case openSession(
         SessionID, keeping: [ContainerID], after: SessionID?, on: MachineID = .unknown)
     /// End a session whose lease was not renewed.
@@ -38,7 +38,7 @@ enum LockResult: Hashable, Sendable {
     /// The session is open and keeps these claims; `elsewhere` counts the claims that wait for
     /// another machine with this node's identity.
     case opened(kept: [ContainerID], leaseLength: Duration, elsewhere: UInt32 = 0)
-    /// The request named the wrong predecessor; this is the node's last session, if any.
+    /// The request named the wrong previous session; the value is the right one, if any.
     case succeeds(SessionID?)
     /// Claimed, for the attempt with this count.
     case granted(FencingToken, AttemptCount)
@@ -80,7 +80,7 @@ struct LockEntryPayload: Hashable, Sendable {
     /// The lock clock in nanoseconds; it rises from entry to entry, across leaders.
     var stamp: UInt64
     var request: LockRequest
-    /// The leader's bound on the rest of the client's current lease, in nanoseconds; claims that a
-    /// replacing session omits get this backoff.
+    /// The most time left in the client's current lease, in nanoseconds; the backoff for claims
+    /// that a new session does not keep.
     var leaseRemaining: UInt64 = 0
 }

@@ -27,7 +27,8 @@ extension LockTable {
             if mutation.isOn(.repeatsToken) {
                 granted = lastToken
             } else if granted <= lastToken {
-                // Claimed and released in one entry: a retry gets a larger token.
+                // This log entry already granted and released the task; a retry gets a larger
+                // token.
                 return .backingOff(.zero)
             }
             count = next

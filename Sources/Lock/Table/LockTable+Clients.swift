@@ -79,7 +79,7 @@ extension LockTable {
 
     /// The most nodes remembered; beyond it, the oldest without session or claim is dropped.
     ///
-    /// That is safe: its late requests need a session, a claim or the last session's ID.
+    /// That is safe: a late request from it fails without a session, claim or last session ID.
     static let clientsMax = 4_096
 
     private mutating func dropOldestClient() {

@@ -8,7 +8,7 @@ struct LeaderTracker: Sendable {
     private let id: NodeID
     /// The voters that a leader named in its latest answer to a renewal.
     private(set) var reportedVoters: [NodeID] = []
-    /// Whether `reportedVoters` is newer than the log, as the leader does not replicate here.
+    /// Whether `reportedVoters` is newer than this node's log, which no leader is updating.
     private var isLogOutdated = false
     /// The voters in the latest `votersChanged` effect.
     private var announcedVoters: [NodeID] = []
@@ -65,7 +65,7 @@ struct LeaderTracker: Sendable {
     mutating func leaderReported(_ voters: [NodeID], leader: NodeID, engine: RaftEngine) {
         hint = leader
         reportedVoters = voters
-        // A learner does not notice when its leader goes silent.
+        // A learner's log always counts as outdated: it would not notice a silent leader.
         isLogOutdated = !engine.members.isVoter(id) || engine.leader != leader || isLeaderSilent
     }
 

@@ -86,8 +86,8 @@ struct QuorumView {
     private func knowsAllVoters(isPolling: Bool) -> Bool {
         if isLeader { return true }
         guard isVoter else { return hasSession && hasReportedVoters }
-        // A voter relies on its leader: without one it may have to elect a node that it does not know.
-        // Just after its start it listens to the other voters first, if there are any.
+        // A voter needs a leader for this: without one, it may have to elect an unknown node.
+        // During the startup poll it waits for the other voters first, if there are any.
         return hearsLeader || isPolling && !knowsNoOtherVoter
     }
 }

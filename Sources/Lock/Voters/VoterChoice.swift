@@ -18,13 +18,13 @@ package enum VoterChoice {
         var voters: [NodeID]
         /// The leader, which stays a voter if it can.
         var leader: NodeID
-        /// How long a voter may be dead before it is replaced, and how long a member must have
-        /// been there before it takes the place of a live voter.
+        /// How long a voter may be dead before it is replaced, and how long a member must have been
+        /// alive before it replaces a live voter.
         var replaceAfter: Duration
         var now: Instant
     }
 
-    /// The cluster size at which five voters are chosen; they stay down to five members.
+    /// The cluster size at which five voters are chosen; they stay while five members remain.
     static let membersForFive = 7
 
     /// The number of voters for a cluster that has grown to this size.
@@ -145,7 +145,7 @@ package enum VoterChoice {
             }
         }
 
-        /// The sort key: the leader, then voters, then the longest in its state; ties by ID.
+        /// The sort key: the leader, then voters, then others; ties by time in state, then by ID.
         private func rank(_ node: NodeID, _ situation: Situation) -> (Int, Int64, NodeID) {
             if node == situation.leader { return (0, 0, node) }
             let since = members[node]?.since.nanoseconds ?? .max

@@ -27,7 +27,7 @@ package struct DrainReport: Hashable, Sendable {
         /// Why its checkpoint cannot be stored or copied.
         package let failure: CheckpointFailure
 
-        /// Names a task and its obstacle.
+        /// Creates the entry from a task and its checkpoint failure.
         package init(task: TaskID, failure: CheckpointFailure) {
             (self.task, self.failure) = (task, failure)
         }
@@ -41,12 +41,11 @@ package struct DrainReport: Hashable, Sendable {
     package var timeLeft: Duration?
     /// How many tasks run on the node.
     package var runningCount = 0
-    /// Up to `unmovableMax` tasks that the deadline does not stop: they cannot rerun, or are
-    /// unsaved.
+    /// Up to `unmovableMax` tasks that outlast the deadline: not restartable, or `unsaved`.
     package var unmovable: [TaskID] = []
     /// The `unmovable` tasks whose checkpoint would be lost.
     package var unsaved: [Unsaved] = []
-    /// Whether saving the `unsaved` tasks has taken too long; any that is saved still moves.
+    /// Whether checkpointing the `unsaved` tasks timed out; a task still moves once it succeeds.
     package var isStalled = false
     /// How many stored inputs, outputs and logs no other node has taken.
     package var uncopiedCount = 0

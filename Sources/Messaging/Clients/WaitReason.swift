@@ -58,7 +58,7 @@ package struct WaitReason: Hashable, Sendable {
     package var remedy: String?
     /// How long the wait still lasts, where that is known.
     package var timeLeft: Duration?
-    /// When running tasks' timeouts will have freed the task's kept room.
+    /// The time by which running tasks' timeouts will have freed enough room for the task.
     package var latestStart: WallTime?
 
     /// Makes a reason.

@@ -68,7 +68,7 @@ package struct QueryTable<Answer, Query: Sendable>: Sendable {
         if case .client(let query) = askers[id] { query } else { nil }
     }
 
-    /// Replaces a client's query that has had only part of its answers.
+    /// Updates a client's query that still awaits more answers.
     package mutating func update(_ id: ID, to query: Query) { askers[id] = .client(query) }
 
     /// Ends a query; `nil` when it has ended already.

@@ -110,7 +110,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
 
     // MARK: Repair
 
-    /// Sends the map to members that have come into reach, without waiting for the next offer.
+    /// Sends the map to newly reachable members, without waiting for the next fingerprint exchange.
     ///
     /// Only the few members with the lowest IDs send it.
     package mutating func peersChanged(_ peers: [NodeID]) -> [Output] {

@@ -44,7 +44,7 @@ struct FailureDetector: Sendable {
 
     // MARK: Queries
 
-    /// When a probe, a suspicion or a reconnection is next due.
+    /// When a probe, a suspicion timer or a reconnection is next due.
     func nextDeadline(table: MemberTable, context: NodeContext) -> Instant? {
         var next: Instant? = min(nextRoundProbe, nextReconnection)
         if !probes.waiting.isEmpty, hasRoomForSuspect { next.bringForward(to: context.now) }
@@ -236,7 +236,7 @@ struct FailureDetector: Sendable {
         return actions + probeSuspects(table: table, context: &context)
     }
 
-    /// Suspects a member that has failed a probe, and probes it again until a quorum is accepted.
+    /// Suspects a member that failed a probe, and probes it again until enough members accuse it.
     mutating func suspect(
         _ node: NodeID, reachable: [NodeID]?, table: inout MemberTable, identity: Identity,
         context: NodeContext, emit: (GossipEffect) -> Void
@@ -326,7 +326,7 @@ struct FailureDetector: Sendable {
         }
     }
 
-    /// Accepts the quorums that are due, and declares members dead when their suspicion expires.
+    /// Accepts due quorums of accusations, and declares members dead when their timer expires.
     mutating func advanceSuspicions(
         table: inout MemberTable, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> [Action] {

@@ -18,7 +18,7 @@ struct Suspicion: Hashable, Sendable {
     var reportCount = 0
     /// Whether this node has accepted a quorum of accusations, and passed them on.
     var isAccepted = false
-    /// Whether some member already lists the suspect as dead, so that it must refute.
+    /// Whether the suspect must refute: a quorum accuses it, or some member lists it as dead.
     var needsRefutation = false
     /// How long this node has stalled, which extends the deadline.
     var standstill: Duration = .zero

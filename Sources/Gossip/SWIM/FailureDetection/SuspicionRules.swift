@@ -2,20 +2,22 @@ import Model
 
 /// How a member moves between alive, suspect and dead.
 ///
-/// 1. A node whose probe fails sends its signed accusation to a few `Witnesses`, and to nobody else.
-/// 2. Whoever gets an unconfirmed accusation probes the suspect. An ack ends the matter. After a failure it
-///    returns its own accusation.
-/// 3. Three accusations are gossiped together. Their receivers start the timer and do not probe, and the
-///    suspect must refute.
+/// 1. A node whose probe fails sends its signed accusation to a few `Witnesses`, and to nobody
+///    else.
+/// 2. Whoever gets an unconfirmed accusation probes the suspect. An ack clears the suspicion. After
+///    a failure it replies with its own accusation.
+/// 3. Three accusations are gossiped together. Their receivers start the timer and do not probe,
+///    and the suspect must refute.
 ///
-/// So no single member's claim kills, and a false suspicion costs the same in a cluster of any size. The
-/// state that these rules change is in each `Member`; `FailureDetector` schedules the probes.
+/// So no single member can get another declared dead, and a false suspicion costs the same in a
+/// cluster of any size. The state is in each `Member`; `FailureDetector` schedules the probes.
 ///
 /// Source: SWIM §4.2; Lifeguard §IV.B and §IV.C; `Docs/Internals/Decisions/0059`.
 enum SuspicionRules {
     /// How an accusation has arrived.
     enum Origin {
-        /// Alone: a request to a witness, its reply, a reminder, or an older release's gossip.
+        /// On its own: to or from a witness, as a reminder of a death, or in older releases'
+        /// gossip.
         case single
         /// With enough others about the same member to confirm the suspicion.
         case quorum
@@ -41,7 +43,7 @@ enum SuspicionRules {
         var congestionEnd: Instant
     }
 
-    /// How many reminders one probe carries at most; they fit a datagram beside any piggyback payload.
+    /// The most accusations that `drawReminders` adds to a probe; they fit beside any piggyback.
     static let remindersMax = 8
 
     /// A suspicion that starts at this moment; `count` includes this node and the suspect.
@@ -80,7 +82,8 @@ enum SuspicionRules {
         member.suspicion = suspicion
         markSuspect(member, in: &table, at: context.now, emit: emit)
         guard isCredible, !member.accusations.isConfirmed else { return [] }
-        // A witness at first only replies to accusers; at the second failure, replies are pending.
+        // Ask witnesses at the first failure if nobody else accuses, then from the third on. At the
+        // second failure, their replies are still pending.
         let count = suspicion.reportCount
         guard count > 2 || count == 1 && accusers.isEmpty else { return accusers }
         let witnesses = Witnesses.choose(
@@ -133,7 +136,7 @@ enum SuspicionRules {
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         if origin == .memberList { suspicion.needsRefutation = true }
         if origin == .quorum, member.accusations.isConfirmed {
-            // Backdate by the interval that the quorum's collector waited, so all timers align.
+            // The quorum's sender waited one probe interval; backdate so that all timers align.
             suspicion.started = min(suspicion.started, now - context.configuration.probeInterval)
             member.suspicion = suspicion
             return .accepted(accept(member, in: &table, at: now, emit: emit))
@@ -236,7 +239,7 @@ enum SuspicionRules {
         guard let suspicion = member.suspicion else { return nil }
         let deadline = suspicion.deadline(accusers: member.accusations.count)
         if suspicion.isProbed { return max(deadline, patience.congestionEnd) }
-        // An unhealthy node may have the refutation unread, so wait as long as its probe would.
+        // A slow node may not have read the refutation yet, so extend by its health score.
         let delay = context.configuration.probeInterval * patience.healthScore
         return suspicion.isAccepted ? max(deadline + delay, patience.congestionEnd) : nil
     }

@@ -10,9 +10,10 @@ enum Witnesses {
     /// How many members are asked at a time; two must confirm, so two may be out of reach.
     static let count = 4
 
-    /// The witnesses for an accuser's first request (`attempt` 0), or the next in rank for a later one.
+    /// The witnesses for an accuser's request; each `attempt` after 0 takes the next-ranked
+    /// members.
     ///
-    /// In a later request the members that are known to be `reachable` come first.
+    /// From attempt 1 on, the members that are known to be `reachable` come first.
     static func choose(
         for suspect: NodeID, attempt: Int, reachable: [NodeID], table: MemberTable
     ) -> [NodeID] {
