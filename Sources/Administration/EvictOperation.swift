@@ -32,7 +32,7 @@ package struct EvictOperation: Sendable {
             throw Refusal(
                 .overloaded, "another eviction is in progress on this node; try again in a moment")
         }
-        // After a timeout the lock still has the first request.
+        // A retry after a timeout sends nothing: the lock still has the first request.
         let isRetry = pending != nil
         pending = Pending(request: request, nodes: eviction.nodes)
         let timer = Action.timer(

@@ -24,8 +24,8 @@ package struct JoinOperation: Sendable {
 
     /// Handles this node's admission.
     ///
-    /// The reply waits for an empty write queued behind the membership rows, so it follows their
-    /// persistence. The node and its peers may know each other before that.
+    /// The reply waits until the membership rows are on disk, by queuing an empty write behind
+    /// them. The node and its peers may know each other before that.
     mutating func succeeded() -> [Action] {
         request.take().map { [.persist([], for: .membership($0))] } ?? []
     }

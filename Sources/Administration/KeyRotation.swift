@@ -34,7 +34,7 @@ package struct KeyRotation: Sendable {
                 "this node's key was just rotated, and the new key is not on disk yet; try again later"
             )
         }
-        // After a timeout the lock still has the first request.
+        // A retry after a timeout sends nothing: the lock still has the first request.
         let isRetry = pending != nil
         pending = Pending(request: request)
         let timer = Action.timer(

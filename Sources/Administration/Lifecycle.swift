@@ -63,7 +63,7 @@ package struct Lifecycle: Sendable {
         at now: Instant
     ) {
         name = configuration.name
-        // The successor may itself be replaced once, after twice `replaceAfter`.
+        // The node that takes the vote may itself be replaced once, after twice `replaceAfter`.
         voteTransferWait = max(configuration.lock.replaceAfter * 3, Lifecycle.handoverWait)
         started = now
         drain = Drain(configuration, restored: restored)

@@ -61,10 +61,10 @@ package struct QuorumLoss: CustomStringConvertible {
         return "waiting for lock quorum (\(causes.joined(separator: "; ")))"
     }
 
-    /// What an operator can do.
+    /// Advice for the operator.
     ///
-    /// Forcing a quorum while the voters run elsewhere makes two clusters. A node without a vote forces
-    /// one only when it is alone.
+    /// Forcing a quorum while the voters run elsewhere makes two clusters. A node without a vote
+    /// may force one only when it is alone.
     package var remedy: String {
         let place =
             voteless.isEmpty

@@ -12,9 +12,9 @@ public enum Fingerprint {
         return mixed ^ (mixed >> 31)
     }
 
-    /// One word's term in the fingerprint of several, given its position.
+    /// One word's contribution to a multi-word fingerprint, given its position.
     ///
-    /// The terms are summed, so they are computed independently. An absent word differs from zero.
+    /// Contributions are summed, so each is computed alone. An absent word differs from zero.
     @inlinable
     public static func part(_ place: UInt64, _ word: UInt64) -> UInt64 {
         mix(word &+ place &* 0x9E37_79B9_7F4A_7C15)

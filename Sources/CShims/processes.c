@@ -54,7 +54,8 @@ static void reset_signals(enum magpie_ignored ignored) {
         bool is_kept_out = ignored == magpie_ignores_terminating &&
                            (number == SIGINT || number == SIGQUIT || number == SIGHUP || number == SIGTERM);
         if (is_kept_out || (was_ignored && ignored == magpie_ignores_as_caller)) signal(number, SIG_IGN);
-        // Block it too: ssh sets handlers on a shared connection, and a shell may clear the mask.
+        // Also block the signal, as ssh sets handlers on a shared connection. Still ignore it, as a
+        // shell may clear the mask.
         if (is_kept_out) sigaddset(&mask, number);
     }
     sigprocmask(SIG_SETMASK, &mask, NULL);

@@ -422,7 +422,7 @@ int magpie_raise_thread_priority(int steps) {
     // On Linux all of these calls concern the calling thread alone.
     struct sched_param parameters;
     int policy = sched_getscheduler(0), before = getpriority(PRIO_PROCESS, 0);
-    // A fork resets only negative values, so a daemon that was started with nice stays as it is.
+    // Keep a positive nice value: a fork resets only negative ones, so children would lose it.
     if (before > 0) return 0;
     if (policy < 0 || sched_getparam(0, &parameters) != 0 ||
         sched_setscheduler(0, policy | SCHED_RESET_ON_FORK, &parameters) != 0)

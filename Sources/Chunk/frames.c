@@ -23,7 +23,7 @@ enum {
     // A killed chunk writes no final summary, so one is written after every this many bytes. Other
     // nodes keep the last 64 KiB of a log.
     summary_distance_min = 32 << 10,
-    // Larger summaries are further apart, so that they take at most this part of the log.
+    // Large summaries are written less often, so that they fill at most 1/16 of the log.
     summary_share = 16,
 };
 

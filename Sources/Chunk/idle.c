@@ -16,7 +16,7 @@ int run_idle(int stop_signal) {
     // Wait for the daemon's signal: a sender outside the container has PID 0.
     siginfo_t received;
     while (sigwaitinfo(&all, &received) != stop_signal || received.si_pid != 0) {}
-    // The monitor's PID is 0 too. Under another parent, kill(-1) could hit the whole machine.
+    // The parent must be the monitor (PID 0 in here), or kill(-1) could hit the whole machine.
     if (getppid() != 0) return 0;
     // The container ends with this process, so give the other processes their grace period.
     kill(-1, stop_signal);

@@ -58,7 +58,7 @@ static bool read_process(pid_t id, struct process *process) {
     return true;
 }
 
-// The leader of a session of `client exec` has its parent outside the container.
+// Detects `client exec` processes: their session leader's parent is outside the container.
 static bool is_of_exec_session(const struct process *process) {
     struct process leader;
     return process->session != getpid() && read_process(process->session, &leader) && leader.parent == 0;

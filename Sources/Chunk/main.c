@@ -210,7 +210,7 @@ static int run_members(char **command) {
         has_results = has_results || result == result_found;
         if (is_success && result == result_none) idle_members[idle_count++] = index;
     }
-    // If no member has results, the runner checks the whole chunk: they may be behind a symlink.
+    // If no member has results, they may be behind a symlink, so leave the check to the runner.
     for (int place = 0; has_results && place < idle_count; place++) note_no_result(idle_members[place]);
     log_overwrites();
     log_summary();

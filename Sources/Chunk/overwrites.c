@@ -18,7 +18,7 @@
 #include "frames.h"
 
 enum {
-    // Files beyond three quarters of the slots, and folders below the depth, are not watched.
+    // Files are not watched once the table is three quarters full, or deeper than `depth_max`.
     slot_count = 1 << 14,
     file_count_max = slot_count / 4 * 3,
     depth_max = 32,
@@ -78,7 +78,7 @@ static uint64_t sample(int descriptor, int64_t size) {
 
 static bool has_lost_content(const struct file *file, int descriptor, const struct stat *status) {
     if (status->st_size < file->size) return true;
-    // The samples say nothing about the middle of a large file.
+    // Samples miss a large file's middle, so any same-size change counts as an overwrite.
     bool is_rewritten = status->st_size == file->size && nanoseconds(status->st_ctim) != file->changed_ns;
     return (is_rewritten && file->size > 2 * sample_size) || sample(descriptor, file->size) != file->sample_hash;
 }
@@ -117,7 +117,7 @@ static void compare(int parent, const char *name, const struct stat *status) {
     close(descriptor);
 }
 
-// A volume is no part of the outputs, and may be large.
+// Mounted volumes are skipped: they are not outputs, and may be large.
 static bool is_mount_point(int parent, const char *name) {
     struct statx status;
     return statx(parent, name, AT_SYMLINK_NOFOLLOW, 0, &status) == 0 &&

@@ -44,7 +44,7 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
     sighandler_t on_child = signal(SIGCHLD, SIG_DFL);
-    // A Slurm job's shell program, even an older client's, spares only processes of this name.
+    // When a Slurm job signals all its processes, it skips this name, in older clients too.
     prctl(PR_SET_NAME, "magpie-idle");
     pid_t child = fork();
     // If the fork fails, the program replaces this process.

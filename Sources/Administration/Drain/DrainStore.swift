@@ -138,7 +138,7 @@ extension DrainStore.Asker {
         case .client(let request): return .reply(request, .drain(report))
         case .peer(let node, let number):
             var report = report
-            // An older node still lists the unsaved tasks, as unmovable.
+            // Older nodes lack this field; `unmovable` lists the same tasks.
             if membership.member(node)?.metadata.features ?? .initial < .release4 {
                 report.unsaved = []
             }

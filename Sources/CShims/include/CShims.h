@@ -34,7 +34,7 @@ int magpie_pidfd_open(pid_t pid);
 int magpie_trace(pid_t pid, int stops_before_exit);
 
 /// Forwards signals to a traced process until it exits; its parent is notified when this thread
-/// ends. Returns the exit code or 128 plus the signal, even at an exit stop; -1 if untraced.
+/// ends. Returns the exit code or 128 plus the signal, even at PTRACE_EVENT_EXIT; -1 if untraced.
 int magpie_await_traced_exit(pid_t pid);
 
 /// Makes a close-on-exec pipe; 0, or -1 and errno.
@@ -54,8 +54,8 @@ int magpie_add_unreachable_route(int socket, uint32_t address, uint32_t mask);
 /// failure.
 int magpie_connect(const char *path, int timeout);
 
-/// The ID of the process that listened at the other end of a connected socket, even if it has
-/// exited; -1 and errno on failure.
+/// The PID that called listen() on a connected socket's peer, even if it has exited; -1 and errno
+/// on failure.
 pid_t magpie_listener(int descriptor);
 
 /// Makes a non-blocking, close-on-exec eventfd; -1 and errno on failure.
@@ -152,8 +152,8 @@ size_t magpie_content_boundary(const void *bytes, size_t start, size_t end);
 /// MemAvailable from /proc/meminfo; `UINT64_MAX` if unknown.
 uint64_t magpie_memory_available_bytes(void);
 
-/// Keeps the pages of the program and its libraries in memory once they are used; 0, or -1 and errno
-/// if some could not be locked. Children inherit nothing of it.
+/// Locks the pages of the program and its libraries in memory once they are used; 0, or -1 and
+/// errno if some could not be locked. Children do not inherit the locks.
 int magpie_lock_code(void);
 
 /// Lowers the calling thread's nice value by `steps`; 0, or -1 and errno. Threads and processes that it

@@ -77,7 +77,7 @@ struct ClientCommand: AsyncParsableCommand {
             Glibc.exit(await tool.run(words, check: checkArguments))
         }
         let words = withNodeBehindCommand(Array(CommandLine.arguments.dropFirst()))
-        // Commands that exit with a program's code have one of their own for errors, as with docker.
+        // Commands that pass on a program's exit code use 125 for their own errors, like docker.
         let ownErrorCode: Int32? = ["run", "wait", "exec"].contains(words.first) ? 125 : nil
         var code: Int32 = 0
         var advice = ""
@@ -133,7 +133,7 @@ extension ClientCommand {
         let count = first.hasPrefix("--node=") ? 1 : ["-N", "--node"].contains(first) ? 2 : 0
         guard count > 0, words.count > count else { return words }
         let rest = words.dropFirst(count)
-        // The option must also follow the subcommand of a command that has some.
+        // In a nested command such as `image ls`, put the option after the subcommand.
         let isNested =
             rest.first == "nodes"
             && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)

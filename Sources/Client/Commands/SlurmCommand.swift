@@ -58,7 +58,7 @@ struct SlurmEnvCommand: ParsableCommand {
         guard let client = LocalPath("/proc/self/exe").resolved else {
             throw ClientFailure("slurm env: cannot find the client's own file; mount /proc")
         }
-        // A task has its own links, and must leave those in a shared home alone.
+        // Inside a task, use its own links, and don't modify those in a shared home.
         let isInTask = LocalPath(TaskClient.slurmCommands).type != nil
         let folder = isInTask ? TaskClient.slurmCommands : try Self.folder(variables)
         let path = variables["PATH"]?.fields(separatedBy: ":") ?? []
@@ -99,7 +99,7 @@ struct SlurmEnvCommand: ParsableCommand {
         try? FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         for tool in SlurmTool.allCases {
             let (link, fresh) = ("\(folder)/\(tool.rawValue)", "\(folder)/.\(UUID().uuidString)")
-            // Other shells may be using the link meanwhile.
+            // Replace links atomically, and only if wrong: other shells may be using them.
             guard LocalPath(link).linkTarget != client else { continue }
             guard symlink(client, fresh) == 0, rename(fresh, link) == 0 else {
                 let cause = errorText()

@@ -41,6 +41,6 @@ package struct ClientExit: Error, Equatable {
     /// The code.
     package let code: Int32
 
-    /// Creates an exit with this code.
+    /// Creates the error from an exit code.
     package init(_ code: Int32) { self.code = code }
 }

@@ -9,7 +9,7 @@ package final class Interruption: Sendable {
     private let caught = Atomic<Int32>(0)
     private let sources = Mutex<[any DispatchSourceSignal]>([])
 
-    /// Catches nothing before `begin`.
+    /// Creates the handler, which catches no signal until `begin`.
     package init() {}
 
     /// The first signal that came, if any.

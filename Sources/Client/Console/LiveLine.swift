@@ -38,7 +38,7 @@ package final class LiveLine: Sendable {
 
     private let timer = Mutex<(any DispatchSourceTimer)?>(nil)
 
-    /// Shows nothing before `start`.
+    /// Creates a line that is hidden until `start`.
     package init() {}
 
     /// Whether standard error is a terminal that can redraw a line.

@@ -9,7 +9,7 @@ package struct Memo: Sendable {
     package static let lastTask = Memo("last")
     /// The advice that is given only once.
     package static let advice = Memo("advice")
-    /// The local links that the user has named.
+    /// The local symlinks that downloads may follow, since the user named them.
     package static let links = Memo("links")
     /// The paths outside projects that the user has confirmed.
     package static let confirmations = Memo("confirmed", in: "XDG_CONFIG_HOME", or: ".config")

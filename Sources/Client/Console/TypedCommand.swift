@@ -8,7 +8,7 @@ package struct TypedCommand: Sendable {
     /// The task's command.
     package var command: [String]
 
-    /// Finds the `KEY=VALUE` assignments typed before the command line.
+    /// Finds the `KEY=VALUE` assignments typed in front of the command.
     private var settings: @Sendable () -> [String] = { [] }
 
     /// The label prefix of the Python package's workers, whose commands no user typed.

@@ -30,7 +30,7 @@ package enum UsageText {
         "\(Self.bytes(bytes)) in \(entries == 1 ? "1 entry" : "\(entries) entries")"
     }
 
-    /// A size in the largest unit that leaves a whole number, or one decimal.
+    /// A size such as `4G` or `1.5M`, in the largest unit that fits.
     package static func short(_ bytes: UInt64) -> String {
         for (unit, factor) in [("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10)] as [(String, UInt64)]
         where bytes >= factor {

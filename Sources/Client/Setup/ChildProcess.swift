@@ -77,7 +77,7 @@ final class ChildProcess {
         return ClientFailure("no answer for \(time.components.seconds) s\(detail)")
     }
 
-    /// The end of its standard error.
+    /// The tail of the child's standard error.
     var said: String { String(decoding: errorBytes, as: UTF8.self) }
 
     /// An error from the last lines of standard error.

@@ -5,7 +5,7 @@ import Secrets
 
 /// `client cluster`: sets nodes up through ssh (decision 99).
 package struct ClusterCommand: ParsableCommand {
-    /// Its help and subcommands.
+    /// Help and subcommands.
     package static let configuration = CommandConfiguration(
         commandName: "cluster", abstract: "Set up, upgrade and remove a cluster through ssh.",
         discussion: """
@@ -14,7 +14,7 @@ package struct ClusterCommand: ParsableCommand {
             """,
         subcommands: [ClusterUpCommand.self, ClusterStatusCommand.self, ClusterDownCommand.self])
 
-    /// For the parser.
+    /// For ArgumentParser.
     package init() {}
 }
 

@@ -93,7 +93,7 @@ struct ClusterDownCommand: ParsableCommand {
         let gone = hosts.filter { $0.failure == nil || force && $0.facts == nil }
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
-            // Another login on that host may have a node of its own.
+            // Keep other logins to a host that had no member: they may have a node.
             return !gone.contains {
                 $0.host == host
                     || $0.report?.cluster != nil && $0.host.host == host?.host

@@ -6,11 +6,11 @@ import Secrets
 /// The hosts and daemon options that the command line and the cluster file ask for.
 struct ClusterSpec {
     struct Setting: Equatable {
-        /// `nil` for all hosts.
+        /// The host that the setting is for; `nil` for all.
         var host: SSHHost?
         let option: String
         var values: [String]
-        /// Where it was written, for errors.
+        /// Where the setting was written, for errors.
         let place: String
     }
 
@@ -88,7 +88,7 @@ struct ClusterSpec {
 
     /// Validates each setting; `objection` returns the daemon's error for it, if any.
     func check(by objection: (Setting) throws -> String?) throws {
-        // With the values doubled, the daemon refuses an option that is no list.
+        // Double the `+=` values, so that the daemon rejects options that aren't lists.
         let added = additions.map { Setting(option: $0, values: $1 + $1, place: "--set") }
         for setting in settings + added {
             if let cause = try objection(setting) {

@@ -32,7 +32,7 @@ final class HostLogins {
         }
     }
 
-    /// Logs in once to a jump host that prompts; if that cannot be shared, each host prompts.
+    /// Logs in once to a jump host that prompts; if that login can't be shared, each host prompts.
     private func pass(gatewayOf scout: HostSession, among group: HostGroup) {
         guard let gateway = scout.gateway, let refusal = scout.refusal else { return }
         let behind = group.filter { $0.gateway == gateway }

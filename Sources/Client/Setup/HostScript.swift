@@ -6,7 +6,7 @@ import ControlAPI
 enum HostScript {
     /// Precedes each command, so that a password which sudo has not read is never run.
     static let tag = "magpie-run:"
-    /// Runs commands from standard input; all login shells read it alike.
+    /// The command that runs tagged lines from standard input; valid in every login shell.
     static let shell =
         #"sh -c 'while read -r tag line; do case $tag in \#(tag)) eval "$line";; esac; done'"#
 
@@ -97,7 +97,7 @@ enum HostScript {
         rm -rf "$part"; [ -e "$build/BUILD" ]
         """#
 
-    /// Selects the unpacked build where no other run finds it.
+    /// Selects the unpacked build in its temporary folder, without publishing it.
     static let chooseUnpacked = "build=$part"
 
     /// Removes the temporary build, and any folders that are then empty.
@@ -106,14 +106,14 @@ enum HostScript {
             rmdir "$base/builds" "$base"
         """#
 
-    /// Starts the agent; those before 0.6.0 ignore `no-doctor`.
+    /// Starts the agent; agents before 0.6.0 ignore `no-doctor`.
     static func agent(_ facts: HostFacts, checksFitness: Bool) -> String {
         let words = ([facts.user, facts.address] + (checksFitness ? [] : ["no-doctor"]))
             .map { "'\($0.replacing("'", with: #"'\''"#))'" }
         return #""$build/daemon" host agent -- "# + words.joined(separator: " ")
     }
 
-    /// Removes this host's files, and the programs unless another host has more than a lock there.
+    /// Removes this host's files, and the programs unless another host still has files there.
     static let uninstall = #"""
         rm -rf "$base/hosts/$host" && {
             [ -n "$(find "$base/hosts" -mindepth 2 ! -name lock 2>/dev/null)" ] || {

@@ -133,7 +133,7 @@ final class HostSession: @unchecked Sendable {
     func startAgent(checksFitness: Bool = true) throws {
         guard let facts else { return }
         try shell.begin(HostScript.agent(facts, checksFitness: checksFitness))
-        // The agent may find a node where the shell has not looked.
+        // Reset `isEmpty`: the agent may find a node that the shell's check missed.
         (hasAgent, isEmpty) = (true, false)
     }
 

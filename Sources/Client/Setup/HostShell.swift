@@ -37,7 +37,7 @@ struct HostShell {
             prompts.ssh(
                 to: host, running: "exec \(HostScript.shell)", settings: settings + Self.options))
         do {
-            // Also skips what the login's start-up files print.
+            // Run a no-op, to skip the output of the login's start-up files.
             try begin(":")
             _ =
                 try prompts == .allowed
@@ -75,7 +75,7 @@ struct HostShell {
             let line = try line(&notice)
             if let step: String = HostLine.decode(line) { notice = WaitNotice(for: step) }
             if let reply: HostReply = HostLine.decode(line) { return reply }
-            // The agent died. Exit the shell, so that the next read throws their error output.
+            // The agent died. Exit the shell, so that the next read throws with its stderr.
             if line.hasPrefix(Self.end) { try ssh.send("\(HostScript.tag) exit") }
         }
     }

@@ -53,7 +53,7 @@ struct NetworkCheck {
         }
     }
 
-    /// Fails the joiners that cannot connect to their sponsor, unless another of its addresses helps.
+    /// Fails the joiners that cannot connect to their sponsor at any of its addresses.
     static func connect(_ joiners: HostGroup, to sponsor: HostSession, options: HostOptions?) {
         guard let report = sponsor.report, var address = report.node?.address else { return }
         let port = parts(of: address).port

@@ -7,7 +7,7 @@ import Synchronization
 /// The folder of programs that `up` copies to hosts.
 final class ShippedBuild: Sendable {
     let stamp: BuildStamp
-    /// The size of its files.
+    /// The build's total size.
     let sizeBytes: Int
     private let folder: String
     private let packed = Mutex<[[UInt8]]>([])

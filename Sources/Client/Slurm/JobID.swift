@@ -13,7 +13,7 @@ struct JobID: Hashable, Sendable {
     /// The selected array members; `nil` for all.
     private(set) var members: MemberIndices?
 
-    /// The range of new job numbers: short, and never a prefix of a task ID before the year 2109.
+    /// The range of new job numbers: short, and in hex no prefix of a task ID until 2109.
     private static let drawn = 0x040_0000...9_999_999
     /// How many random numbers are tried before giving up.
     private static let drawsMax = 32
@@ -22,7 +22,7 @@ struct JobID: Hashable, Sendable {
 
     /// Reads what a user wrote; a step, as in `81234.batch`, stands for its job.
     init(_ text: String) throws {
-        // Only inside a member can its own `SLURM_JOB_ID` be mapped to its array.
+        // Inside an array member, map its own `SLURM_JOB_ID` to its `ARRAY_INDEX` name.
         let text =
             JobSite.current.flatMap {
                 $0.id == text && $0.variables["SLURM_ARRAY_JOB_ID"] != text ? $0.memberName : nil
@@ -59,7 +59,7 @@ struct JobID: Hashable, Sendable {
     /// - Throws: `ServerError` that names the tasks, if there are several.
     func task(_ connection: Connection) async throws -> TaskView? {
         guard suffix.count == JobNumber.digitCount else { return nil }
-        // The node also matches the digits as an ID prefix.
+        // Check the number: the node would also match the digits as an ID prefix.
         return try await connection.task(ifKept: suffix).flatMap {
             JobNumber.of($0.id) == number ? $0 : nil
         }
@@ -88,6 +88,6 @@ extension TaskView {
         labels?.lazy.compactMap(\.keyAndValue).first { $0.key == label.key }?.value
     }
 
-    /// Whether `sbatch` or `srun` has submitted it.
+    /// Whether this is an `sbatch` or `srun` job.
     var isSlurmJob: Bool { self[.cpus] != nil }
 }

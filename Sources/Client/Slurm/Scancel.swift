@@ -19,7 +19,7 @@ struct Scancel: SlurmProgram {
 
     private let arguments: SlurmArguments
     private let ids: [JobID]
-    /// `nil` to cancel.
+    /// The signal; `nil` to cancel.
     private let signal: Int32?
 
     init(_ arguments: SlurmArguments) throws {

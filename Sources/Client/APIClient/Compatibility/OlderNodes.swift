@@ -31,7 +31,7 @@ extension ServerError {
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
         (older.localFolder, older.localOptions) = (nil, nil)
-        // Version 0.4.0 accepts these fields, so drop them last.
+        // Version 0.4.0 accepts these fields, so drop them only on a second rejection.
         if older == spec {
             (older.localPaths, older.localHome, older.localVariables) = (nil, nil, nil)
         }

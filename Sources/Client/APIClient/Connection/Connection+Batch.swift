@@ -24,7 +24,7 @@ extension Connection {
     /// Sends one request per named task, concurrently, so that canceling one task of a batch does
     /// not let another start.
     ///
-    /// - Throws: With one task its failure; with several each is printed, and the exit code is 1.
+    /// - Throws: A single task's error; with several tasks, prints each error and exits with 1.
     package func askOfEach(
         _ names: [String], _ ask: @escaping @Sendable (String) async throws -> Void
     ) async throws {

@@ -4,7 +4,7 @@ import Foundation
 /// Briefly remembers the node that a list failed over to, so that later commands start there.
 struct Detour: Sendable {
     private let file: URL?
-    /// What precedes the node's name in the file.
+    /// The file's first line: the node list that the saved node belongs to.
     private let heading: String
 
     /// How long the failover node is remembered.

@@ -30,8 +30,9 @@ struct NodeSearch {
         (untried, self.earlier) = (endpoints, earlier)
     }
 
-    /// Searches, with ssh prompts for one host at a time and only at a command's start, since later
-    /// input may be for a task.
+    /// Returns the first node that answers.
+    ///
+    /// ssh prompts for one host at a time, and only at startup: later input may be a task's.
     mutating func run() async -> Found? {
         while !untried.isEmpty {
             if untried.count > 1 || earlier != nil, let found = await race() { return found }

@@ -1,6 +1,6 @@
 /// Measures how long requests have been failing, on `WakingClock`, from the first failure.
 ///
-/// The wait for that failure does not count, or no time might be left to try another node.
+/// The first request's own timeout is not counted, so that time remains to try another node.
 package struct Outage {
     /// How long a command keeps retrying when no node answers.
     static let lengthMax: Duration = .seconds(60)

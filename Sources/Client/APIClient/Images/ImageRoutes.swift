@@ -39,7 +39,7 @@ extension Connection {
     package func prepare(image: String, _ policy: PullPolicy) async throws {
         guard policy != .never, let name = ImageName(image) else { return }
         let lookup = try await lookUp(name)
-        // A node that cannot look names up refuses the submission, and says how to pull.
+        // An older node has no lookup; if it lacks the image, its error says how to pull.
         if policy == .missing, lookup == nil || lookup?.digest != nil { return }
         do {
             _ = try await pull(PullRequest(reference: image), of: name, lookup)
@@ -83,7 +83,7 @@ extension Connection {
         let registry = lookup?.registry ?? name.registry ?? ImageName.dockerHub
         var request = wish
         request.credentials = wish.credentials ?? StoredCredentials().find(for: name, at: registry)
-        // Without a name an earlier version gives a pull by digest the tag `latest`.
+        // Always send a name: older nodes would tag a pull by digest as `latest`.
         if name.digest != nil { request.name = wish.name ?? name.storedText }
         Output.notice("pulling \(name) from \(registry)")
         let image = lookup == nil ? try await ask(request) : try await follow(request)

@@ -84,7 +84,8 @@ package struct BlobAPI: Sendable {
 
     /// Reads up to `BlobBatch.countMax` unverified blobs in order, resuming after disconnects.
     ///
-    /// `take` gets no bytes for an unreadable blob; `blob` then waits for it, or throws the cause.
+    /// `take` gets no bytes for an unreadable blob; call `blob(_:)` to wait for it or get the
+    /// error.
     package func read(_ blobs: [TreeBlob], take: ([UInt8]) async throws -> Void) async throws {
         var rest = blobs[...]
         while !rest.isEmpty {
@@ -184,7 +185,7 @@ package struct BlobAPI: Sendable {
         }
     }
 
-    /// Waits until other nodes have copied a tree, as far as they can be reached.
+    /// Waits until the reachable nodes have replicated a tree.
     package func copy(_ tree: BlobDigest, ack: String?, progress: (UInt64) -> Void) async throws {
         try await repeating {
             let isDone = try await connection.readFrames(

@@ -38,7 +38,7 @@ extension Connection {
     private func call<Answer: Decodable>(_ method: HTTPMethod, of name: String, _ rest: String = "")
         async throws -> Answer
     {
-        // Any useful part of an ID also passes as a name, so one check covers both.
+        // Partial IDs are valid names too, so one check covers both.
         guard TaskFilter.isName(name) else {
             throw InvalidInput(
                 "\(Shell.quoted(name)) is not a schedule's name or ID; see: client schedule list")

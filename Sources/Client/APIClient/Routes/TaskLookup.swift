@@ -5,9 +5,9 @@ import Model
 extension Connection {
     /// Finds a task by ID, partial ID or name.
     ///
-    /// A name wins over a short partial ID, and a long one over a name. Of several tasks with the
-    /// name, the newest is used, with a notice. For the role `user`, the caller's own tasks come
-    /// first. With `orScript`, the word may also be an unfinished task's script.
+    /// A long partial ID is tried first, then a name, then a short partial ID. Of several tasks
+    /// with the name, the newest is used, with a notice. For the role `user`, the caller's own
+    /// tasks come first. With `orScript`, the word may also be an unfinished task's script.
     package func findTask(_ word: String, orScript: Bool = false) async throws -> TaskView {
         let idOrName = try Self.expanded(word)
         var failure = Connection.noTask(idOrName)

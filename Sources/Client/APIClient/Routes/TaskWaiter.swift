@@ -69,7 +69,7 @@ package struct TaskWaiter {
         ends[id] = end
     }
 
-    /// How long to wait for the first task, so that the others are polled twice before they expire.
+    /// The long-poll time for the first task: half of the others' shortest retention at most.
     static func waitSeconds(for tasks: [TaskView]) -> Int {
         let shortest = tasks.dropFirst().compactMap(\.retainSeconds).min()
         return shortest.map { max(1, Int(min($0 / 2, Double(waitSecondsMax)))) } ?? waitSecondsMax

@@ -32,7 +32,7 @@ package enum Askpass {
     /// Makes this program ssh's askpass; with `passesOn`, prompts go on to the user's program.
     static func install(in ssh: inout Invocation, passesOn: Bool) {
         var variables = ProcessInfo.processInfo.environment
-        // An upgrade may have deleted this executable.
+        // Use the /proc link if an upgrade has deleted this executable.
         let (link, path) = ("/proc/\(getpid())/exe", Files.realPath("/proc/self/exe"))
         variables["SSH_ASKPASS"] = path.hasPrefix("/proc/") ? link : path
         variables["SSH_ASKPASS_REQUIRE"] = "force"
@@ -56,13 +56,13 @@ package enum Askpass {
         guard !keyQuestions.contains(where: question.hasPrefix) else { return 1 }
         // With this hint, ssh only wants something shown, such as "Confirm user presence".
         let isNotice = variables["SSH_ASKPASS_PROMPT"] == "none"
-        // A `ProxyCommand` may discard its own errors.
+        // Write to the outer ssh's stderr: a `ProxyCommand` may discard its own.
         let errors = variables[processVariable].flatMap {
             Descriptor(path: "/proc/\($0)/fd/2", O_WRONLY | O_APPEND | O_NONBLOCK)
         }
         _ = (errors ?? .errors).write("\(isNotice ? "" : "\(mark) ")\(question)\n".utf8)
         guard !isNotice else { return 0 }
-        // If nobody reads the answer, ssh has ended, and the parent may be another process.
+        // Kill the parent only if the answer pipe is still open; otherwise ssh has already exited.
         if Descriptor.ready(reading: [.output], until: .now).isEmpty { kill(asker, SIGKILL) }
         return 1
     }

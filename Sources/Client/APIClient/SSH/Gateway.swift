@@ -1,7 +1,7 @@
 import Foundation
 import OperatingSystem
 
-/// The jump host or proxy that ssh's configuration sets for a host; equal values share one.
+/// The jump host or proxy that ssh's configuration sets for a host.
 package enum Gateway: Hashable, Sendable {
     /// The value of `ProxyJump`.
     case jump(String)

@@ -1,7 +1,7 @@
 import Glibc
 import OperatingSystem
 
-/// Gives a bridge a group that its user joined after logging in; ssh master connections last hours.
+/// Adds a group that the bridge's user joined after login; ssh master connections last hours.
 enum LateGroup {
     private static let sg = "/usr/bin/sg"
 

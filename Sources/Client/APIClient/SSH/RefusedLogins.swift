@@ -28,7 +28,7 @@ struct RefusedLogins {
         self.findGateway = findGateway
     }
 
-    /// The recent refusal that blocks a login; one without prompts blocks no login that may prompt.
+    /// The recent refusal that blocks a login; a prompting login ignores promptless refusals.
     mutating func obstacle(to host: SSHHost, mayAsk: Bool, at now: ContinuousClock.Instant)
         -> SSHFailure?
     {

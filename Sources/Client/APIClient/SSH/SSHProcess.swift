@@ -92,7 +92,7 @@ final class SSHProcess: Sendable {
             guard let part = errors.read() else { break }
             said = (said + part).suffix(Self.tailSizeBytesMax)
         }
-        // A wrapper of ssh may have closed its standard error.
+        // EOF on stderr need not mean exit: a wrapper of ssh may have closed it.
         if isReady { _ = ssh.hasEnded(waits: true) }
         stop()
         let code = ssh.wait().code
@@ -105,7 +105,8 @@ final class SSHProcess: Sendable {
 
     private func spawn() throws -> (ssh: Child, link: Descriptor, errors: Descriptor) {
         let isAttended = prompts.usesTerminal
-        // No master mode: its exit would cut off others. The timeout covers jump host prompts.
+        // No master mode: its exit would cut off other sessions. The timeout includes the time at a
+        // jump host's prompt.
         let settings = [
             "ControlMaster=no", "ServerAliveInterval=5", "ServerAliveCountMax=3",
             "ConnectTimeout=\(isAttended ? 30 : 10)",

@@ -3,9 +3,9 @@ import NIOHPACK
 import NIOHTTP2
 import Splice
 
-/// Carries the bytes of one connection to the API in one HTTP/2 stream; a reset ends both.
+/// Carries one API connection in one HTTP/2 stream; a stream reset closes the connection.
 ///
-/// Each stream has a window of its own, so one that nobody reads holds up no other.
+/// Each stream has its own flow-control window, so an unread stream blocks no other.
 final class TunnelStream: ChannelDuplexHandler {
     typealias InboundIn = HTTP2Frame.FramePayload
     typealias InboundOut = ByteBuffer

@@ -86,7 +86,7 @@ package final class InputForwarder: @unchecked Sendable {
                 let node = try await connection.pinned()
                 _ = try await node.readFrames("\(APIPaths.task(task))/attach", method: .POST) {
                     (frames: [ExecSessionFrame]) -> Never? in
-                    // The last frame may say that the task's node is out of reach.
+                    // An exit frame is no sign of life: it may report that the node is unreachable.
                     if !frames.contains(where: { $0.exitCode != nil }) { heard() }
                     for frame in frames {
                         guard let id = frame.call else { continue }

@@ -76,7 +76,7 @@ package struct LogFeed {
             } catch let error as ServerError {
                 if let ending = try await ending(without: error) { return ending }
             } catch let error where !(error is ClientFailure) {
-                // The next node gets its full time to find the output.
+                // Restart the wait, so that the next node gets the full timeout.
                 lastOutput = WakingClock.now
                 try absence.check(connection, task: task, after: error)
             }
@@ -98,7 +98,7 @@ package struct LogFeed {
     {
         let path = selection.path(of: task, follows: follows, from: cursor)
         let body = try await connection.stream(path, accept: APIPaths.frames)
-        // The node was there until the connection broke.
+        // Count an outage from the end of this response.
         defer { absence.noteSign() }
         // Hold frames until their cursor arrives, so that a reconnect shows none twice.
         var held: [LogFrame] = []

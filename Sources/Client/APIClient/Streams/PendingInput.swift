@@ -18,8 +18,8 @@ struct PendingInput {
     private var wasConnected = false
     private var isCutOff = false
 
-    /// The silence after which a task's input may have been closed: its node waits
-    /// `ExecSessionCommand.silenceMax`, and its timer may have started a little earlier.
+    /// The outage length after which the node may have closed a task's input; a little under
+    /// `ExecSessionCommand.silenceMax`, since the node's timer may have started earlier.
     static let absenceMax = ExecSessionCommand.silenceMax - .seconds(3)
 
     /// Starts empty; without `isSent`, the input has already ended.

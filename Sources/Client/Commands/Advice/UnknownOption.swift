@@ -57,7 +57,7 @@ struct UnknownOption {
         "ask for devices with --gpus or --resource": ["--device"],
     ]
 
-    /// Takes the words of a command line from the unknown option on.
+    /// Creates the error from a command line's words, starting at the unknown option.
     init(_ words: [String], of command: any ParsableCommand.Type) {
         let word = words.first ?? ""
         let parts = word.split(separator: "=", maxSplits: 1).map(String.init)
@@ -82,7 +82,7 @@ struct UnknownOption {
         {
             return "use \(replacement(by: own))"
         }
-        // The remedies are about submitting a task.
+        // The remedies apply only to commands that submit a task, which have `--cpus`.
         if known.contains("cpus"),
             let remedy = Self.remedies.first(where: { $0.value.contains(flag) })
         {

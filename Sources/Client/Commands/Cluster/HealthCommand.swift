@@ -48,7 +48,7 @@ struct HealthCommand: AsyncParsableCommand {
             }
     }
 
-    /// Adds a note for a 0.2.0 daemon, which reports other nodes as healthy unchecked.
+    /// Adds a note if the daemon is 0.2.0, which does not check other nodes' health.
     static func markingOlderDaemon(_ health: HealthView) -> HealthView {
         guard health.unconfirmed == nil else { return health }
         var health = health

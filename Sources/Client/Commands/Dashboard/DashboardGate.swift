@@ -98,7 +98,7 @@ struct DashboardGate: Sendable {
                     + "machine, use an ssh tunnel.")
         }
         let origins = request.headers["origin"]
-        // Another port of this host is `same-site`; the address bar is `none`.
+        // `Sec-Fetch-Site` is `same-site` from another local port, `none` from the address bar.
         guard origins == ["http://\(hosts[0])"] || origins.isEmpty && request.method == .GET,
             request.headers["sec-fetch-site"].allSatisfy(["same-origin", "none"].contains)
         else {

@@ -40,7 +40,7 @@ enum CompactTaskTable {
     }
 
     static func lines(of rows: [[String]], width: Int) -> [String] {
-        // A client may choose its IDs, and those need not be random.
+        // Short IDs may collide, since clients can choose non-random IDs.
         let uses = Dictionary(rows.map { (shortID($0[0]), 1) }, uniquingKeysWith: +)
         var table = Table(header: header)
         table.rows += rows.map { row in

@@ -3,7 +3,7 @@ import ControlAPI
 import Workspace
 
 extension StatusPage {
-    /// Lines on kept and set-aside checkpoints, resuming, warnings, and each attempt's start.
+    /// Status lines on kept and set-aside checkpoints, warnings, and where attempts resumed.
     var checkpointFields: [Field] {
         guard let folder = task.spec?.checkpoint ?? task.checkpoint?.folder else { return [] }
         let folders = (task.keptCheckpoints.first?.folders ?? [folder]).map(Shell.quoted)
@@ -67,7 +67,7 @@ extension StatusPage {
 
     /// The command to retry the task and cancel it if open; `nil` if a member can't be retried.
     ///
-    /// The retry goes first and waits: a cancel takes a checkpoint, which may evict the chosen one.
+    /// Retry comes first, since canceling takes a checkpoint, which may evict the chosen one.
     private func retryCommand(_ options: [String]) -> String? {
         guard task.member == nil || task.isTerminal && task.state != .complete else { return nil }
         return command("retry", options + [shortID])

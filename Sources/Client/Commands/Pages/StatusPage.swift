@@ -34,7 +34,7 @@ struct StatusPage {
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
     }
 
-    /// The form that scripts read; only a task with files has lines about them.
+    /// The page for scripts; it has lines about files only if the task has files.
     var linesForPipe: [String] {
         var lines = TaskTable.lines(of: [TaskTable.row(of: task, isWide: isWide)], isWide: isWide)
         if let runLine { lines.append(runLine.text) }

@@ -14,7 +14,7 @@ struct SuspectCheckpoint {
 
     /// How many of the submitter's newest same-named tasks are searched for a retry's original.
     private static let searchedCountMax = 1_000
-    /// How many matching tasks are fetched; tasks claimed together share a token.
+    /// How many tasks with the checkpoint's token are fetched; a batch of claims shares a token.
     private static let candidatesMax = 16
 
     /// `nil` unless the task's newest checkpoint is suspect.
@@ -29,7 +29,7 @@ struct SuspectCheckpoint {
         earlier = task.previousCheckpoint?.name.map { ($0, task.id) }
     }
 
-    /// Finds a suspect checkpoint; for a retry without its own, also searches the original.
+    /// Finds a suspect checkpoint; if a retry inherited it, also searches the original task.
     static func find(in task: TaskView, _ connection: Connection) async -> SuspectCheckpoint? {
         guard var suspect = SuspectCheckpoint(of: task) else { return nil }
         guard suspect.earlier == nil, task.member == nil, let start = task.checkpoint,

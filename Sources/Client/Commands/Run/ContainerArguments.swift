@@ -2,7 +2,7 @@ import ArgumentParser
 import Console
 import ControlAPI
 
-/// The flags of `client run` for the rows of `ContainerView.options`, in the order of the help.
+/// The `client run` flags for `ContainerView.options`, in the order of the help.
 struct ContainerArguments: ParsableArguments {
     @Option(for: \.container.user) var user: String?
     @Option(for: \.container.hostname) var hostname: String?

@@ -33,7 +33,7 @@ struct TaskArguments: ParsableArguments {
         if tty, let size = Terminal.sizeHere { spec.terminal = size }
     }
 
-    /// The typed options that a project extends, with variables' values left out.
+    /// The `--env-file`, `--env` and `--workdir` options as typed, without variables' values.
     var typedOptions: [String] {
         envFile.typed("--env-file") + environment.map { $0.keyAndValue?.key ?? $0 }.typed("--env")
             + (workdir.map { [$0] } ?? []).typed("--workdir")

@@ -81,7 +81,7 @@ struct CopyCommand: AsyncParsableCommand {
         return (fields[0], fields.dropFirst().joined(separator: ":"))
     }
 
-    /// The refusal of a destination that is a second task.
+    /// The error text for a destination that names another task.
     private func refusal(ofSecond word: String) -> String {
         "'\(word)' is a second task, but cp copies from one task to this machine; run it once for "
             + "each, or for a local folder of that name, write \(Shell.quoted("./\(word)"))"

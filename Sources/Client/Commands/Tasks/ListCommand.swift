@@ -117,7 +117,7 @@ struct ListCommand: AsyncParsableCommand {
     static func shownState(of task: TaskView) -> String {
         if task.unconfirmed { return "\(task.state) (unconfirmed)" }
         if task.pause != nil, !task.cancelRequested { return "\(task.state) (paused)" }
-        // An array also waits while it runs, for example at its --max-parallel.
+        // For an array, `waitsFor` need not mean an outage: it may be at its --max-parallel.
         let isNodeAway = task.array == nil || task.has(.memberAway)
         if task.waitsFor != nil, isNodeAway, task.state != .queued, !task.isTerminal {
             return "\(task.state) (unreachable)"
@@ -143,7 +143,7 @@ struct ListCommand: AsyncParsableCommand {
     private func recent(
         _ connection: Connection, _ row: (TaskView) -> [String]
     ) async throws -> (items: [[String]], omittedCount: Int) {
-        // In this order, a task that finishes between the two requests is not missed.
+        // Fetch open tasks first, so that a task that finishes in between is not missed.
         let open = try await connection.tasks(
             in: RunState.open, TaskFilter(), window: TaskWindow(), keeping: row)
         let finished = try await connection.tasks(

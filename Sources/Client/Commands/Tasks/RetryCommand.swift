@@ -47,9 +47,9 @@ struct RetryCommand: AsyncParsableCommand {
     func run() async throws {
         let connection = try common.connection
         let task = try await connection.findTask(id)
-        // The node refuses a task whose details the user may not see.
+        // Without a spec the user lacks access, and the node will refuse the retry.
         if let from, task.spec != nil { _ = try task.checkpoint(named: from, connection) }
-        // An older node knows neither checkpoints nor this field.
+        // Send `fresh` only for a task with checkpoints: older nodes lack the field.
         let dropsCheckpoints = fresh && task.spec?.checkpoint != nil
         let request = RetryRequest(
             id: TaskID.new(), ack: ack, fresh: dropsCheckpoints ? true : nil, from: from)

@@ -51,7 +51,7 @@ struct StatsCommand: AsyncParsableCommand {
         while true {
             let (stats, hasArrays) = try await measure(named, connection)
             try show(stats, &marks)
-            // An array may be between two chunks.
+            // Keep following arrays: one may have no running chunk for a moment.
             guard follow, !stats.isEmpty || hasArrays else { return }
             try await Task.sleep(for: StatsCommand.interval)
         }

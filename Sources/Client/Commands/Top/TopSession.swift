@@ -94,7 +94,7 @@ struct TopSession {
     private mutating func suspend() async {
         screen.leave()
         kill(0, SIGTSTP)
-        // Another thread takes the signal, so the process stops a moment later.
+        // Wait for the stop: another thread receives the signal.
         try? await Task.sleep(for: .milliseconds(200))
     }
 

@@ -17,7 +17,7 @@ package struct ExportList {
 
     /// Splits at the commas outside quotes.
     ///
-    /// As under Slurm, only quotes around a whole word are removed. One that is never closed is text.
+    /// As in Slurm, only quotes around a whole word are removed. An unclosed quote is literal.
     private static func words(in text: String) -> [String] {
         let quotes = Array(#""'"#.utf8)
         var rest = Array(text.utf8)[...]

@@ -18,12 +18,12 @@ package struct NodeTasks: Equatable, Sendable {
     var ranks: [Int] = []
     /// The step's GPUs on this node; empty if it requested none, and so sees all.
     var gpus: [Int] = []
-    /// For each of `ranks`, the GPUs that it sees; none if it sees what `srun` does.
+    /// The GPUs visible to each of `ranks`; empty if they see the same as `srun`.
     var visibleGPUs: [[Int]] = []
     var source = Source.nothing
     /// The only task that reads from `source`; `nil` for all.
     var reader: Int?
-    /// The files that are opened on the node; all else passes through `srun`.
+    /// The files opened on the node; a stream without a file goes through `srun`.
     var output, error, input: OutputPattern?
     /// The width of the rank before each line; 0 for none.
     var labelWidth = 0

@@ -19,7 +19,7 @@ package struct Step {
         self.site = site
         layout = try StepLayout(arguments, .own, in: site)
         options = try StepOptions(arguments, .own, taskCount: layout.taskCount)
-        // A file's name need not be UTF-8.
+        // Use the raw argv, since file names need not be UTF-8.
         command = UnsafeBufferPointer(start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
             .suffix(arguments.operands.count).compactMap {
                 $0.map { Array(UTF8Input.bytes(of: $0)) }
@@ -129,7 +129,7 @@ package struct Step {
             for number in (ready.contains(signals.number) ? signals.read() ?? [] : []).map(
                 Int32.init)
             {
-                // The terminal has sent these to task 0 too.
+                // Skip SIGINT and SIGQUIT that the terminal has already sent to task 0.
                 guard !isAtTerminal || ![SIGINT, SIGQUIT].contains(number) else { continue }
                 let isForTasks = JobProgram.taskSignals.contains(number)
                 for link in links { link.send(.signal(number, isForTasks ? .tasks : .families)) }
@@ -141,7 +141,7 @@ package struct Step {
                     actions += progress.ended(task, end, at: .now)
                     guard isAtTerminal, task == 0 else { break }
                     isAtTerminal = false
-                    // Ctrl-C has reached no other task.
+                    // Ctrl-C reached only task 0, so forward it to the other tasks.
                     if end.code == 128 + SIGINT { actions.append(.signal(SIGINT)) }
                 case .lines(_, let task, let lines):
                     actions += progress.received(pmi: lines, from: task)

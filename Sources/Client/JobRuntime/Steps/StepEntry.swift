@@ -5,7 +5,7 @@ import Model
 
 /// The job's side of an `srun` that comes from a shell outside it.
 enum StepEntry {
-    /// Passes a signal on to the `srun` with a name.
+    /// Forwards a signal to a registered `srun`; `words` are its name and the signal.
     static func signal(_ words: [String]) throws {
         guard words.count == 2, let number = Int32(words[1]),
             let id = pid_t(

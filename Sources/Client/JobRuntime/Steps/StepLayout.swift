@@ -3,7 +3,7 @@ import ControlAPI
 
 /// How many tasks a step has on which of its job's nodes, and what they need there.
 struct StepLayout {
-    /// The number of tasks on each node that it will use.
+    /// The number of tasks on each of the step's nodes.
     let shares: [Int]
     let demand: StepDemand
     private let binding: GPUBinding
@@ -109,7 +109,7 @@ struct StepLayout {
             site.variables["MAGPIE_HOSTS"]?.fields(separatedBy: ",").first
     }
 
-    /// Removes torchrun's job-wide `PET_` variables, unless the step is that job-wide group.
+    /// Removes torchrun's `PET_` variables, unless the step is one rendezvous of all job nodes.
     func leaveRendezvous(in variables: inout Variables, isStandalone: Bool, _ site: JobSite) {
         let isPartial = shares.count < site.hosts.count
         guard site.hosts.count > 1, isPartial || isStandalone || shares[0] > 1 else { return }

@@ -14,7 +14,7 @@ struct StepLeftovers {
     private let end: ContinuousClock.Instant
     private var last: [pid_t: ProcessTree.Status]
 
-    /// The wait ends after so long without work.
+    /// How long the leftover processes may be idle before they are killed.
     static let window: Duration = .milliseconds(200)
     /// The most CPU ticks that count as idle: a tenth of `window`.
     private static let idleTicksMax = 2

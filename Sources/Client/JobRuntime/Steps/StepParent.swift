@@ -24,8 +24,8 @@ struct StepParent {
     private var isStoppedByNode = false
     private var ownStop: ContinuousClock.Instant?
 
-    /// How long to wait for this node's own SIGTERM after the first node's stop; `client kill`
-    /// reaches only the first node.
+    /// How long a stopping step waits for its node's SIGTERM before sending one itself; `client
+    /// kill` reaches only the first node.
     private static let nodeStopWait: Duration = .seconds(5)
 
     /// Runs the tasks that `srun` sends.

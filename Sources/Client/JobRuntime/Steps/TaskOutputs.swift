@@ -46,7 +46,7 @@ struct TaskOutputs: Sendable {
                 continue
             }
             let message = control.receive() ?? .done
-            // One read empties a pipe of the usual size. After `done`, no task writes any more.
+            // Drain the pipes first: one read usually does it; after `done`, read until empty.
             while case let ready = Descriptor.ready(reading: sources.map(\.reader), until: .now),
                 !ready.isEmpty
             {

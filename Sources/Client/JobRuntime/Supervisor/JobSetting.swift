@@ -9,13 +9,13 @@ package enum JobSetting: String, CaseIterable {
     case output, error, input
     /// The time limit in seconds.
     case limit
-    /// `REQUEST@SECONDS`: a `JobSignal`, and when it is due.
+    /// `REQUEST@SECONDS`: the `JobSignal` for `--signal`, and its delay after the start.
     case warning
     /// How often the job may requeue itself; if it may, its supervisor enforces the time limit.
     case requeues
-    /// In octal.
+    /// The job's umask, in octal.
     case umask
-    /// `SoftLimits`.
+    /// The job's encoded `SoftLimits`.
     case ulimits
     /// The comma-separated names of the variables that the submitter set.
     case exported
@@ -42,7 +42,7 @@ package enum JobMode: String {
     case step
     /// A command that gets the terminal.
     case terminal
-    /// Nothing: the steps come from outside.
+    /// No command: the steps come from `srun` outside the job.
     case allocation
 }
 

@@ -10,7 +10,7 @@ package struct JobSite: Sendable {
     /// The job's variables on this node, before its script has changed any.
     package private(set) var variables: Variables
 
-    /// Private to the container whatever it mounts, and spared by `rm *`.
+    /// The job's state folder: private to the container, and out of reach of `rm *`.
     private static let folder = "/dev/shm/.slurm"
     private static let variablesFile = "\(folder)/variables"
     /// Where the supervisor listens, on the first node.
@@ -34,7 +34,7 @@ package struct JobSite: Sendable {
     /// This node's index in `hosts`.
     var node: Int { variables.number("MAGPIE_RANK") ?? 0 }
     var host: String { hosts[node] }
-    /// Its `SLURM_JOB_ID`.
+    /// The `SLURM_JOB_ID`.
     package var id: String { variables["SLURM_JOB_ID"] ?? "" }
     /// The job's CPUs per node.
     var cpus: Int { variables.number(.cpus) ?? 1 }

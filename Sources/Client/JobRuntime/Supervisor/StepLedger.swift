@@ -17,7 +17,7 @@ package struct StepDemand: Equatable, Sendable {
 package struct StepGrant: Equatable, Sendable {
     let number: Int
     var nodes: [Int] = []
-    /// For each granted node, the step's indices among the job's GPUs there.
+    /// For each granted node, which of the job's GPUs the step gets, by index.
     var gpus: [[Int]] = []
 }
 

@@ -15,7 +15,7 @@ final class StepService {
     private let site: JobSite
     private let listener: Descriptor
     private var ledger: StepLedger
-    /// Oldest first.
+    /// The connected `srun` processes, oldest first.
     private var callers: [Caller] = []
 
     /// How many steps may run or wait at a time; further ones wait to be accepted.

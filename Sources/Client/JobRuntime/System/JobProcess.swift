@@ -14,7 +14,7 @@ package struct JobProcess {
     }
 
     var command: [[UInt8]]
-    /// Its whole environment.
+    /// The program's whole environment.
     package var variables = Variables.own
     var input = Descriptor.input
     var output = Descriptor.output

@@ -11,7 +11,7 @@ package struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
         .as, .core, .cpu, .data, .fsize, .memlock, .nofile, .nproc, .rss, .stack,
     ]
 
-    /// Limits whose defaults differ between machines, and so cause no warning.
+    /// Limits that cause no warning when capped, since their defaults vary by machine.
     private static let sized: [Ulimit.Kind] = [.core, .memlock, .nofile, .nproc]
 
     /// Reads this process's values of the limits that `--propagate` names.

@@ -74,7 +74,7 @@ struct JobList: Sendable {
     func tasks(_ filter: JobFilter) async throws -> [TaskView] {
         var found: [TaskView] = []
         if filter.ids.isEmpty {
-            // Filter only by open states: any array may have members in any ended state.
+            // Ended states can't be filtered here: any array may have members in them.
             let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
             try await connection.forEachTask(
                 in: isOpenOnly ? RunState.open : [],
@@ -120,7 +120,7 @@ struct JobList: Sendable {
         }
         let all = try await members(of: task, count: array.members)
         let chosen = all.filter { wanted?.contains($0.index) ?? true }
-        // The map may be a moment old, so a member that it shows as running may have ended.
+        // Also fetch members listed as running: they may have ended since.
         let asked = Set(states.flatMap(\.taskStates) + [.claimed, .running])
         let isStale = { (state: RunState) in task.isTerminal && state == .queued }
         let begun = chosen.filter {

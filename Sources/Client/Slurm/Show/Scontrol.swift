@@ -102,7 +102,7 @@ struct Scontrol: SlurmProgram {
         return lines.compactMap { $0 }
     }
 
-    /// The script's path, by which it finds adjacent files.
+    /// The batch script's path, which scripts use to find files beside them.
     private static func script(of task: TaskView) -> String? {
         guard let path = task[.script], let sent = task[.folder], path.lies(in: sent) else {
             return task[.script]

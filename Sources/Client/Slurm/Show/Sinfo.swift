@@ -147,7 +147,7 @@ extension NodeView {
     var isInService: Bool { state.isUp && drain == nil }
     var allocatedCPUs: Int { min(wholeCPUs, Int((reserved?.cpus ?? 0).rounded(.up))) }
     var allocatedMebibytes: Int { min(mebibytes, Int((reserved?.memory ?? 0) >> 20)) }
-    /// Why it is out of service.
+    /// Why the node is out of service.
     var outage: String? { state.isUp ? drain.map { $0.reason ?? $0.state.name } : "Not responding" }
 
     var slurmState: (short: String, long: String) {

@@ -5,9 +5,9 @@ import JobRuntime
 
 /// A column that `squeue` or `sinfo` can show.
 struct SlurmField<Row>: Sendable {
-    /// Its letter in `--format`.
+    /// The column's letter in `--format`.
     let letter: Character
-    /// Its name in `--Format`.
+    /// The column's name in `--Format`.
     let name: String
     let title: String
     /// Whether a value may exceed the column's width; a duration that is cut would mislead.

@@ -27,7 +27,7 @@ struct Squeue: SlurmProgram {
         .init("u", "UserName", "USER") { $0.user },
         .init("P", "Partition", "PARTITION") { $0.partition },
         .init("T", "State", "STATE") { $0.state.rawValue },
-        // Nextflow does not know OOM.
+        // Show OOM as F, since Nextflow can't parse it.
         .init("t", "StateCompact", "ST") { $0.state == .outOfMemory ? "F" : $0.state.code },
         .init("M", "TimeUsed", "TIME", staysWhole: true) {
             SlurmText.duration($0.elapsedSeconds, isShort: true)
@@ -121,7 +121,7 @@ struct Squeue: SlurmProgram {
             guard let field = Self.fields.first(where: { $0.letter == letter }) else {
                 throw ClientFailure("--sort: \(key) is not supported; use the letters of --format")
             }
-            // Numbers and durations sort by their length first.
+            // Pad numbers and durations, so that they sort correctly as text.
             let width = "iAFKMlLCcQ".contains(field.letter) ? 24 : 0
             return jobs.map { (job: $0, text: SlurmText.padded(field.value($0), width)) }
                 .sorted { key.hasPrefix("-") ? $0.text > $1.text : $0.text < $1.text }.map(\.job)

@@ -47,7 +47,7 @@ struct JobPlacement {
                 + (label.hasPrefix(GPULabel.prefix) ? " --gpus" : ""))
     }
 
-    /// With `--nodes`, the job takes that many of the listed nodes; without it, it asks for all.
+    /// Applies `--nodelist`: the job needs all listed nodes, or `--nodes` of them.
     private mutating func readNodeList(_ arguments: SlurmArguments, among all: [NodeView]) throws {
         guard let list = arguments["nodelist"] else { return }
         let names = try SlurmText.hosts(list)

@@ -82,7 +82,8 @@ struct JobPlan {
             if software.isEmpty { warnOfModules(in: script) }
         }
         self[.exported] = exported.joined(separator: ",")
-        // With OMP_NUM_THREADS set, the node omits per-library counts, so a script can override it.
+        // With OMP_NUM_THREADS set, the node sets no per-library counts that would defeat a
+        // script's own value.
         let threads = nodeCount > 1 ? cpus / resources.tasks.share(among: nodeCount) : cpus
         variables.merge(["OMP_NUM_THREADS": "\(max(1, threads))"]) { own, _ in own }
         variables.merge(resources.variables) { $1 }
@@ -182,7 +183,7 @@ struct JobPlan {
         }
         let warning = try arguments["signal"].map(Self.warning)
         let minutes = try SlurmText.minutes(arguments["time"] ?? "0")
-        // A requeue resets the time limit, so such a job enforces it itself, not the scheduler.
+        // A job that may requeue enforces its own time limit, since a requeue resets it.
         let choice = arguments.last(of: "requeue", "no-requeue")
         var mayRequeue = false
         if case .script(let script, _, _) = work {

@@ -15,7 +15,7 @@ package struct JobScript {
     private static let fileSizeBytesMax = 4 * sizeBytesMax
     private static let mark = "#SBATCH"
 
-    /// Only for searching.
+    /// The script as lossy UTF-8 text, only for searching.
     var text: String { String(decoding: Array(lines.joined(separator: "\n".utf8)), as: UTF8.self) }
 
     /// Reads a file or a pipe; `nil` stands for standard input.
@@ -36,7 +36,7 @@ package struct JobScript {
         guard bytes.count <= Self.fileSizeBytesMax else { throw Self.tooLarge }
         let (newline, carriageReturn) = (UInt8(ascii: "\n"), UInt8(ascii: "\r"))
         if bytes.contains(newline), !bytes.contains(0) {
-            // Bytes, since a script may hold Latin-1, or a carriage return inside a line.
+            // Split as bytes: a script may hold Latin-1, or a carriage return inside a line.
             let text = bytes.dropFirst(bytes.starts(with: "\u{FEFF}".utf8) ? 3 : 0)
             lines = text.dropLast(text.last == newline ? 1 : 0)
                 .split(separator: newline, omittingEmptySubsequences: false)
@@ -57,7 +57,7 @@ package struct JobScript {
         guard escaped.utf8.count <= Self.sizeBytesMax else { throw Self.tooLarge }
     }
 
-    /// Its bytes as text for `printf %b`.
+    /// The script's bytes, escaped for `printf %b`.
     var escaped: String {
         lines.map { line -> String in
             let isText = String(validating: line, as: UTF8.self) != nil

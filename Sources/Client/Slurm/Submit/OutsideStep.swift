@@ -57,7 +57,7 @@ enum OutsideStep {
         if !isShared, let sent = task[.folder], folder.path.lies(in: sent) {
             return "\(TaskFiles.directory)/\(LocalPath(folder.path).below(sent))"
         }
-        // As in Slurm; a command such as `rm *` must not reach the job's folder.
+        // Use /tmp, as Slurm does, so that `rm *` can't hit the job's folder.
         Output.error("srun: warning: the job lacks \(folder.path), so the step begins in /tmp")
         return "/tmp"
     }

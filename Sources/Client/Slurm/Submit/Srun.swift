@@ -34,7 +34,7 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
-        // Without SLURM_JOB_ID, start a new job; an exec session has the umask setting instead.
+        // Outside a job, start a new one. Exec sessions in a job have only the umask variable.
         let marks = ["SLURM_JOB_ID", "SLURM_JOBID", JobSetting.umask.name]
         guard arguments.has("jobid") || marks.contains(where: { Variables.own[$0] != nil }) else {
             return try await runAsJob()

@@ -65,7 +65,7 @@ struct AttachedRun {
         _ = await following.value
     }
 
-    /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
+    /// Downloads the task's files; returns an exit code if that fails.
     private func returnFiles(of ended: TaskView, _ liveSync: LiveSync?) async -> Int32? {
         let code = await liveSync?.finish(ended)
         return await (liveSync?.ending ?? submission.fileReturn).run(for: ended) ?? code
@@ -83,7 +83,7 @@ struct AttachedRun {
 
     /// Stops the task if its output cannot be written, and still fetches its files.
     private func failure(after error: any Error, _ liveSync: LiveSync?) async -> any Error {
-        // The same signal may have ended the process that reads the output.
+        // A hangup may also have killed the output's reader, and caused this error.
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
         if submission.fileReturn.isWanted {

@@ -7,7 +7,7 @@ import Glibc
 
 /// Forwards the signals of `client run` to its task, or cancels the task.
 ///
-/// The first Ctrl-C is forwarded, a second within a second cancels the task, and a third exits the
+/// The first Ctrl-C is forwarded, another within 1 s cancels the task, and a third exits the
 /// client. Before the task is accepted, the first one exits. An array or a waiting task has no
 /// single program to signal, so the first Ctrl-C cancels it. If the array has already ended and
 /// only its output and files are still arriving, the client exits.
@@ -16,7 +16,7 @@ import Glibc
 /// forwarded too, but a task that has not started or would restart is canceled. So is a task whose
 /// node is lost before the program exits, since it would restart without having got the signal.
 ///
-/// The client exits first if it can neither signal nor cancel, or if a canceled task cannot stop
+/// The client exits early if it can neither signal nor cancel, or if a canceled task cannot stop
 /// yet: the nodes store the cancel, and the client's caller must not have to wait for them.
 final class SignalForwarder: @unchecked Sendable {
     private let task: String
@@ -256,7 +256,7 @@ final class SignalForwarder: @unchecked Sendable {
                 }
                 if isStuck, !Task.isCancelled { leaveCanceled(signal, prospect) }
             } catch let error as ServerError where error.code == .conflict { return } catch {
-                // Just retry: the code that prints the output gives up on an unreachable node.
+                // Retry without a limit: the output reader handles an unreachable node.
                 try? await Task.sleep(for: .seconds(SignalForwarder.lookSeconds))
             }
         }

@@ -93,7 +93,7 @@ struct GPUSelection {
         guard strstr(text, Self.name) != nil else { return nil }
         for (number, line) in Self.lines(of: text).enumerated() {
             guard let value = value(in: line, isPython: isPython) else { continue }
-            // CUDA takes the devices before the first that does not exist.
+            // CUDA ignores the list from the first nonexistent device on.
             let devices = value.split { !$0.isNumber }
             let usable = devices.prefix { Int($0).map { $0 < count } == true }.count
             guard usable < min(devices.count, count) else { continue }

@@ -30,7 +30,7 @@ package struct GridValues {
                 "=,:([{ ".utf8.contains(text[index - 1]),
                 let end = next(byte, after: index)
             {
-                // A quote in any other position is an apostrophe or a unit.
+                // A quote groups only after a separator; elsewhere it is an apostrophe or a unit.
                 groups.insert(contentsOf: index..<end)
                 index = end
             }

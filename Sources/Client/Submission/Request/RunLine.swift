@@ -18,7 +18,7 @@ package struct RunLine {
     /// The folder to run the line in; `nil` for the current folder.
     private let folder: String?
 
-    /// The defaults, as a node that does not send `unnamed_limits` shows them.
+    /// The default spec, for recognizing unset limits on nodes without `unnamed_limits`.
     private static let defaults = SpecView(TaskSpec(command: []))
 
     /// Makes the line; for a member of an array, it runs that member alone.
@@ -94,7 +94,7 @@ package struct RunLine {
 
     /// The upload and download options, with a placeholder for the unknown local paths.
     private static func arguments(for files: FilesView, isImplied: Bool) -> [String] {
-        // The command itself names a program that was sent along.
+        // An uploaded program needs no option: the command names it.
         guard files.program == nil else { return [] }
         let downloads = (files.download ?? []).flatMap {
             $0.hasPrefix("-") ? ["--download=\($0)"] : ["--download", $0]
@@ -166,7 +166,7 @@ package struct RunLine {
         // Drop the variables that `--here` and `--with` set themselves.
         let chosen = (spec.localVariables ?? []).compactMap { $0.keyAndValue?.key }
         spec.environment?.removeAll { chosen.contains($0.keyAndValue?.key ?? $0) }
-        // Omit `pause`; a task that is older than that policy also shows `rerun`.
+        // Omit `pause`, but keep `rerun`, which tasks older than `pause` also show.
         if spec.onPartition == "pause" { spec.onPartition = defaults.onPartition }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }

@@ -27,7 +27,7 @@ extension RunRequest {
             Output.notice(
                 "adding \(JupyterServer.flag), since the task runs as its container's root")
         }
-        // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
+        // Prepare before catching signals, so that Ctrl-C aborts the pull or the upload.
         var (id, submission) = try await request.prepare(on: connection, linksFolder: true)
         let isToldOfInput = showUnreadInput()
         // Check again: the pipe's writer may be slow to start.
@@ -71,7 +71,7 @@ extension RunRequest {
     private var isArray: Bool { spec.array != nil }
     private var hasInput: Bool { spec.stdin == true }
 
-    /// The request with `-i` for `COMMAND <FILE` in a project, unless a loop has begun the file.
+    /// The request with `-i` added for `COMMAND <FILE` in a project, if the file is unread.
     private var readingInputFile: RunRequest? {
         guard files.project != nil, !hasInput, !isDetached, !isArray, spec.terminal == nil,
             spec.restart == nil,

@@ -13,9 +13,9 @@ package struct RunRequest {
     package var spec: SpecView
     /// The local files to upload, and the files to download.
     package var files = FileOptions()
-    /// The tasks that it waits for, as the user named them.
+    /// The tasks that the new task waits for, as the user named them.
     package var parents: [DependencyView] = []
-    /// The file with an array's entries, and the indices of those that run if not all do.
+    /// The file with an array's entries, and the selected indices (`nil` for all).
     package var entries: (path: String, isNulSeparated: Bool, picked: String?)?
     /// When the image is pulled.
     package var pull: PullPolicy?
@@ -98,7 +98,7 @@ package struct RunRequest {
             nodes: { (try? await connection.nodes()) ?? [] })
         plan.notices.forEach(Output.notice)
         if let image = spec.image { try await connection.prepare(image: image, pull ?? .missing) }
-        // Create the ID before reading files: files changed after its time are not overwritten.
+        // Create the ID before reading files: downloads keep files newer than its timestamp.
         let id = jobID ?? TaskID.new()
         var request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
         if !isJob, spec.files != nil || entries != nil || plan.uploads.fallbackProgram != nil {

@@ -33,7 +33,7 @@ final class BlobDownloader: BlobSource {
         }
     }
 
-    /// After a failed read: the blob that the tree has lost, unless all of the tree is out of reach.
+    /// The blob that a failed read lacked; `nil` if the whole tree is unreachable.
     func takeLostBlob() -> BlobDigest? {
         guard let lost = missing.take(), (try? feed.fetch(TreeBlob(tree, of: tree))) != nil else {
             return nil

@@ -3,11 +3,11 @@ import FileTrees
 import Foundation
 import Synchronization
 
-/// Streams announced blobs from a node to a thread that blocks, in one request for thousands of them.
+/// Streams the expected blobs from a node to a blocking reader, thousands per request.
 final class BlobFeed {
     private let api: BlobAPI
     private let isCanceled: () -> Bool
-    /// What was announced and not taken; the first of it has `arrived`, and more comes from `backlog`.
+    /// The blobs not yet taken, in order; their bytes come from `arrived`, then from `backlog`.
     private var expected: ArraySlice<TreeBlob> = []
     private var arrived: [[UInt8]] = []
     private var backlog: Backlog<[UInt8]>?
@@ -17,7 +17,7 @@ final class BlobFeed {
     private static let aheadSizeBytesMax = 8 << 20
     /// How many unwanted blobs are read and dropped; for more, a new request is cheaper.
     private static let skippedCountMax = 4
-    /// How often a waiting reader looks whether it was interrupted.
+    /// How often a waiting reader checks for an interruption.
     private static let pollInterval: DispatchTimeInterval = .milliseconds(100)
 
     init(_ api: BlobAPI, isCanceled: @escaping () -> Bool) {
@@ -26,10 +26,9 @@ final class BlobFeed {
 
     func expect(_ blobs: [TreeBlob]) { expected += blobs }
 
-    /// Forgets what was announced.
     func reset() { (expected, arrived, backlog, requestedCount) = ([], [], nil, 0) }
 
-    /// Returns an announced blob, and drops those before it; `nil` for any other, or if the node could not read it.
+    /// Returns an expected blob, skipping earlier ones; `nil` if unexpected or unreadable.
     func take(_ blob: TreeBlob) throws -> [UInt8]? {
         guard let index = expected.firstIndex(of: blob) else { return nil }
         let skippedCount = index - expected.startIndex

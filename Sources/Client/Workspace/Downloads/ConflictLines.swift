@@ -1,7 +1,7 @@
 import ControlAPI
 import FileTrees
 
-/// Tells which local files were kept, and where the other versions are, in one line for each reason.
+/// Reports merge conflicts, one line per reason: the kept files and their other versions.
 struct ConflictLines {
     private struct Line {
         let reason: MergeConflict.Reason
@@ -41,7 +41,7 @@ struct ConflictLines {
                 first: "kept \(path), which \(cause); \(version) is \(other)"))
     }
 
-    /// The lines about what was added since the last call.
+    /// The lines for the conflicts added since the last call.
     mutating func take() -> [String] {
         defer { lines = [] }
         return lines.map {

@@ -4,15 +4,15 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Merges a tree without the files whose content no node has any more.
+/// Merges a tree, skipping files whose content is lost on all nodes.
 enum DamagedFiles {
-    /// How many lost blobs a download goes around; each costs a new pass over the tree.
+    /// How many lost blobs a download skips; each costs a new pass over the tree.
     private static let blobCountMax = 100
     private static let namedCountMax = 10
 
-    /// Blocks.
+    /// Merges the readable files; blocks.
     ///
-    /// - Throws: `ClientFailure` with the names of such files, once all others are written.
+    /// - Throws: `ClientFailure` that names the lost files, once all others are written.
     static func merge(
         _ tree: BlobDigest, from source: BlobDownloader, into destination: String,
         options: MergeOptions

@@ -9,26 +9,26 @@ import Synchronization
 
 /// Merges the parts of a task's results into a local folder, and marks them as fetched.
 ///
-/// The first rank or chunk to bring a path gets it. Other versions are saved beside it under their
-/// writer's index, and reported. Calls must not overlap, except for `halt`.
+/// If several ranks or chunks wrote a path, the first wins. Other versions are saved beside it
+/// under their writer's index, and reported. Calls must not overlap, except for `halt`.
 package final class Download: @unchecked Sendable {
     /// Why the files are downloaded.
     enum Purpose: Equatable {
         /// `client cp`; with `force`, it also replaces local files that have changed.
         case copy(force: Bool)
-        /// An attached run; files that a local run would not share count as fetched.
+        /// An attached run; results count as fetched even if local-only folders are skipped.
         case run
         /// A round of live sync; nothing counts as fetched.
         case liveSync
     }
 
-    /// The local folder, and what is known of it.
+    /// The local folder, with its cache and sync state.
     struct Destination {
         /// The folder, or the name of the copy.
         var path: String
-        /// The upload cache of the folder, which learns of the files that are written.
+        /// The folder's upload cache, which records the written files.
         var cache: UploadCache?
-        /// Compares the folder with the task's, if it was sent.
+        /// Compares the folder with the task's copy, if it was uploaded.
         var comparison: LocalComparison?
         /// The state of live sync, if this download continues it.
         var liveSync: LiveSyncFiles?
@@ -40,7 +40,7 @@ package final class Download: @unchecked Sendable {
     package private(set) var copiedCount = 0
     /// The `--download` patterns of an attached run that have matched nothing so far.
     package private(set) var unmatched: [String] = []
-    /// Whether a rank's or a chunk's files exist but did not come, so that trying again may help.
+    /// Whether downloading a rank's or chunk's files failed, so that a retry may help.
     private(set) var hasFailed = false
     /// How many parts have been merged or skipped; any thread may read it.
     let doneCount = Atomic(0)
@@ -59,12 +59,12 @@ package final class Download: @unchecked Sendable {
     /// Held while files are written.
     private let writing = Mutex(())
 
-    /// The most parts that are fetched together, and about how many entries they may have.
+    /// The most parts in a batch, and roughly the most entries.
     private static let batchCountMax = 2_048
     private static let batchEntryCount: UInt64 = 200_000
-    /// About their size, which bounds how much is compared with local files before any is written.
+    /// A batch's rough size limit, which bounds the comparing done before any file is written.
     private static let batchSizeBytes: UInt64 = 4 << 30
-    /// How long a part's files are asked for once another part's have not come.
+    /// The shorter retry limit for the remaining parts, once one part has failed.
     private static let laterAbsenceMax: Duration = .seconds(2)
 
     /// Local files that changed after the time in the task's ID are kept.
@@ -86,7 +86,7 @@ package final class Download: @unchecked Sendable {
     /// Whether the files of any part are missing.
     package var isIncomplete: Bool { missing.count > 0 }
 
-    /// Writes the files of some parts; a rank or chunk whose files cannot be had is reported and skipped.
+    /// Writes the files of some parts; reports and skips an unavailable rank or chunk.
     ///
     /// - Throws: `Unreachable`, an interruption, or any failure of a task that has only one part.
     package func merge(_ parts: [ResultPart]) async throws {
@@ -112,7 +112,7 @@ package final class Download: @unchecked Sendable {
         }
     }
 
-    /// Reports what had no message of its own, and tells the cluster what has arrived.
+    /// Reports the fetched results to the cluster, and prints the summary.
     package func finish() async {
         reportFetched()
         await fetched.wait()
@@ -120,7 +120,7 @@ package final class Download: @unchecked Sendable {
         Output.notice(missing.summary)
     }
 
-    /// Runs the merges of a whole download, and finishes it however they end.
+    /// Runs `merges`, then calls `finish` even if they throw.
     func finishing(_ merges: () async throws -> Void) async throws {
         do {
             try await merges()
@@ -137,10 +137,10 @@ package final class Download: @unchecked Sendable {
         writing.withLock { _ in local.report() }
     }
 
-    /// Whether the files are final, and no snapshots; those of an array's chunks always are.
+    /// Whether the files are final rather than a snapshot; always true for an array's chunks.
     private var hasEnded: Bool { task.isTerminal || task.array != nil }
 
-    /// Fetches the parts' manifests, and plans their data; leaves a failure to the merge that meets it.
+    /// Fetches the parts' manifests and queues their blobs; the merge reports other errors.
     private func prefetch(_ parts: ArraySlice<ResultPart>) throws(Unreachable) {
         do {
             try reader.fetchManifests(of: parts)
@@ -184,7 +184,7 @@ package final class Download: @unchecked Sendable {
         }
     }
 
-    /// Nodes may remove what is fetched, so the files must first be on this machine's disk.
+    /// Syncs the files to disk, then reports them as fetched, after which nodes may delete them.
     private func reportFetched() {
         guard !fetched.isEmpty else { return }
         let writes = local.unsynced.take()
@@ -267,7 +267,7 @@ package final class Download: @unchecked Sendable {
         _ manifest: TreeManifest, _ source: BlobDownloader
     ) throws {
         let (path, noun) = (destination.path, task.ranks == nil ? "member" : "rank")
-        // The first part creates the copy, which later ones must not take for a folder to copy into.
+        // The first part created the destination; merge into it instead of nesting a copy.
         if isRenaming, copiedCount > 0 {
             guard LocalPath(path).linkTarget == nil || LocalPath(path).type != S_IFDIR else {
                 throw ClientFailure(
@@ -278,7 +278,7 @@ package final class Download: @unchecked Sendable {
         }
         options.group = options.author
         options.author += " \(indices)"
-        // The ID's time may be ahead of this clock, and no part may replace another's file.
+        // Cap the cutoff time, so no part replaces another's file if the ID's clock is ahead.
         let start = startNanoseconds
         options.unchangedSinceNanoseconds =
             purpose == .copy(force: true)
@@ -297,7 +297,7 @@ package final class Download: @unchecked Sendable {
         if let unstored = part.unstored, unstored.error == nil {
             local.partialParts.append(part.label)
         }
-        // Each use of the cache reads and writes all of it, so it is used only to replace a file.
+        // The cache is read and written whole, so use it only if a file will be replaced.
         guard let cache = destination.cache else { return }
         try manifest.forEachEntry(from: source) { entry in
             guard options.cache == nil, entry.kind != .folder else { return }

@@ -23,7 +23,7 @@ struct FilePrinter {
         guard isShown == true else { throw results.absence }
     }
 
-    /// The only rank or chunk that has made a file at the path, or else one that has kept it unchanged.
+    /// The only rank or chunk that wrote the file, or else one that has it unchanged.
     private func onlyPart(of results: TaskResults) async throws -> ResultPart? {
         if let part = results.parts.first, part.writer == .task { return part }
         if results.retry?.isIncomplete == true { throw ClientExit(1) }
@@ -53,7 +53,7 @@ struct FilePrinter {
         return made ?? kept.values.first
     }
 
-    /// The last selected file of a part, unless a retry has replaced its only one.
+    /// A part's last selected file; `nil` if it has none, or a retry replaced its only one.
     private func file(of part: ResultPart) async throws -> (path: TreePath, isMade: Bool)? {
         try await reader.read(part) {
             [path, reader] manifest, source -> (path: TreePath, isMade: Bool)? in

@@ -20,7 +20,7 @@ package struct FileReturn: Sendable {
         "client cp \(task): \(folder)"
     }
 
-    /// The command that does later what this would do.
+    /// The `client cp` command that does this download later.
     package func command(for task: String) -> String {
         Self.command(for: task, to: destination.path)
     }
@@ -32,7 +32,7 @@ package struct FileReturn: Sendable {
 
     /// Copies or mentions the files, and reports all problems on standard error.
     ///
-    /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
+    /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func run(for task: TaskView) async -> Int32? {
         // Live sync has already named what each attempt left behind.
         let notices = destination.liveSync == nil ? await stoppedAttempts(of: task) : []
@@ -88,7 +88,7 @@ package struct FileReturn: Sendable {
         return !download.isIncomplete
     }
 
-    /// The view that ends a log lacks the outputs of earlier attempts, so the task is read again.
+    /// Notices on stopped attempts; refetches the task, since a log's final view omits them.
     private func stoppedAttempts(of task: TaskView) async -> [String] {
         guard task.checkpoint != nil, task.attempts.count > 1 else { return [] }
         let whole = try? await api.connection.task(task.id)

@@ -5,7 +5,7 @@ import FileTrees
 package struct FileSelection {
     /// What the user asked for.
     package enum Request: Sendable {
-        /// Everything; the top-level `.git` only if a pattern names it, and bytecode only with patterns.
+        /// All files, but the top-level `.git` only if named, and bytecode only with patterns.
         case all(patterns: [String])
         /// A file, a folder or a glob, as `client cp` takes it.
         case path(String)
@@ -16,7 +16,7 @@ package struct FileSelection {
 
     /// The file or folder that is copied.
     private(set) var subpath = TreePath.root
-    /// The name of the link that leads to it, if the user named that.
+    /// The name of the symlink to `subpath`, if the user named the link.
     private var name: [UInt8]?
     /// The paths that the user spelled out.
     private var namedPaths: [TreePath] = []
@@ -25,21 +25,21 @@ package struct FileSelection {
     /// How many entries are selected, and the size of the files among them.
     private(set) var entryCount = 0
     private(set) var sizeBytes: UInt64 = 0
-    /// How many of them are not folders, and the last of those.
+    /// How many selected entries are not folders, and the last such entry.
     private(set) var fileCount = 0
     private(set) var lastFile: TreeEntry?
-    /// The journals of the selected files, which come along, and whether any has data.
+    /// The selected databases' journal files, which are copied too, and whether any has data.
     private var journals: Set<TreePath> = []
     private(set) var hasRowsInJournal = false
     /// Whether entries were left out because they are in the top-level `.git`.
     private(set) var omitsGit = false
 
-    /// Whether no file is left out that a download of all outputs would bring.
+    /// Whether the selection has every file that a full download would copy.
     private(set) var isWhole = true
 
-    /// Whether the tree is a checkpoint with marks, which are no files of the task.
+    /// Whether the tree has `CheckpointMarks`, which are metadata and not the task's files.
     private var hasMarks = false
-    /// Bytecode holds the task's paths, so tracebacks at home would show no source.
+    /// Whether Python bytecode is skipped: its paths would break local tracebacks.
     private var omitsBytecode = false
     private var globs: DownloadGlobs?
     /// The folders that match a glob or lead to a match.
@@ -47,7 +47,7 @@ package struct FileSelection {
     private let includesGit: Bool
     private let omission: PathOmission
 
-    /// A task must not change the user's repository, whose hooks and settings run programs.
+    /// Skipped by default, since a task could run code here through Git hooks and settings.
     private static let git = Array(".git".utf8)
 
     init(
@@ -112,9 +112,9 @@ package struct FileSelection {
         hasMarks && CheckpointMarks.folder.contains(path) || omitsBytecode && path.isBytecode
     }
 
-    /// Selects what `subpath` leads to, or the matches of a glob that goes on from there.
+    /// Selects the target of `subpath`, or the matches of the glob `rest` below it.
     ///
-    /// A link whose target the tree lacks is selected itself.
+    /// For a dangling symlink, the link itself is selected.
     private mutating func follow(
         _ manifest: TreeManifest, _ source: some BlobSource, rest: String? = nil
     ) throws {
@@ -138,7 +138,7 @@ package struct FileSelection {
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         isWhole = true
         var parents: [TreePath] = []
-        // The selected files whose paths begin the current one, as that of its database would.
+        // The selected files whose paths are a prefix of the current one, to match journals.
         var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
             files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }
@@ -157,7 +157,7 @@ package struct FileSelection {
                 return leaveOut(entry)
             }
             guard !isHidden(entry.path) else {
-                // Even `git status` writes the index.
+                // Don't report a skipped index: even `git status` writes it.
                 return omitsGit =
                     omitsGit
                     || entry.kind != .folder && !entry.path.name.elementsEqual("index".utf8)

@@ -4,10 +4,10 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Tells how the folder that a task was sent differs from what a local run would have left, and
-/// applies `--delete`.
+/// Reports how the uploaded folder differs from what a local run would have left, and applies
+/// `--delete`.
 ///
-/// The merges of one download feed it in turn.
+/// The merges of one download use it one at a time.
 package final class LocalComparison: @unchecked Sendable {
     let comparison: FolderComparison
     private let deletes: Bool
@@ -30,7 +30,7 @@ package final class LocalComparison: @unchecked Sendable {
         )
     }
 
-    /// For `client cp` of all outputs; `nil` unless the task has ended, and was sent that folder.
+    /// For `client cp` of all outputs; `nil` unless the task has ended and `folder` was its upload.
     convenience init?(copying task: TaskView, to folder: String) {
         guard task.isTerminal, task.member == nil, let spec = task.spec,
             let real = LocalPath(folder).resolved, spec.localPaths?.contains(real) == true
@@ -40,7 +40,7 @@ package final class LocalComparison: @unchecked Sendable {
             deletes: spec.delete == true, records: UploadCacheFolder())
     }
 
-    /// Notes what a part's writer has deleted; the chunks of an array mostly repeat the same marks.
+    /// Records the files that a rank or chunk deleted; skips a repeat of the previous marks.
     func add(_ marks: OutputMarks, from tree: TreeView?) {
         if tree != latestMarks { comparison.add(marks) }
         latestMarks = tree
@@ -79,7 +79,7 @@ package final class LocalComparison: @unchecked Sendable {
         ].compactMap { $0 }
     }
 
-    /// A tracker's folder gathers all runs, and needs none of them.
+    /// Whether a path is worth reporting; folders of trackers such as wandb are not.
     private static func isNews(_ path: TreePath) -> Bool {
         !LocalPath("\(path)").names.contains(where: ProjectSetup.trackers.contains)
     }

@@ -3,9 +3,9 @@ import Console
 import FileTrees
 import Model
 
-/// What the merges of one download share: what is known of the local files, and what to tell the user.
+/// The state that one download's merges share: local file origins, and pending notices.
 final class LocalMerge {
-    /// The first few of many things that get one line together.
+    /// A count of items and the first few of them, for a one-line summary.
     private struct Examples {
         private(set) var first: [String] = []
         private(set) var count = 0
@@ -26,7 +26,7 @@ final class LocalMerge {
     /// The ranks or members whose partial files were taken.
     var partialParts: [String] = []
     let unsynced = UnsyncedWrites()
-    /// How often a local folder has stayed as it was, so that the task's files in it were not copied.
+    /// How many local-only folders were left unchanged, skipping the task's files in them.
     private(set) var untouchedCount = 0
 
     private let task: String
@@ -47,13 +47,13 @@ final class LocalMerge {
     private var partial: String?
     private var omitsGit = false
     private var hasLeftOut = false
-    /// How to have a link followed; it is told once, for the first that was not.
+    /// Advice for the first symlink that was not followed; shown only once.
     private var linkAdvice: (text: String, isTold: Bool)?
 
-    /// How many untouched folders get a line; one more says that there are others.
+    /// How many untouched folders are listed before a final "more" line.
     private static let untouchedCountMax = 10
 
-    /// The files of an `author`, by default the task, take the place of its own earlier ones.
+    /// Creates the state; an `author`, by default the task, may overwrite its own earlier files.
     init(of task: String, records: UploadCacheFolder?, author: String? = nil) {
         (self.task, self.author) = (task, author ?? task)
         origins = records?.origins(for: task) ?? FileOrigins()
@@ -61,8 +61,8 @@ final class LocalMerge {
 
     /// The options for one merge.
     ///
-    /// The files of a task that has not ended keep their times: they are no finished build, and a
-    /// program that watches them must see them change.
+    /// A running task's files are not backdated: they are not a finished build, and file watchers
+    /// must see them change.
     func options(for selection: FileSelection, into destination: String, hasEnded: Bool = true)
         -> MergeOptions
     {
@@ -79,10 +79,9 @@ final class LocalMerge {
         return options
     }
 
-    /// The task's `.git` is not copied.
     func noteOmittedGit() { omitsGit = true }
 
-    /// A copy of everything has left some files in the cluster.
+    /// Notes that a full copy skipped some files.
     func noteLeftOut() { hasLeftOut = true }
 
     /// Prints what has happened since the last report.
@@ -90,7 +89,6 @@ final class LocalMerge {
         for line in takeReport() { Output.error(line) }
     }
 
-    /// The lines of `report`.
     func takeReport() -> [String] {
         var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
         if lines.count > Self.untouchedCountMax {
@@ -160,7 +158,7 @@ final class LocalMerge {
         path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
     }
 
-    /// Looks at every sent file; for the many chunks of an array, in a twentieth of the time at most.
+    /// Looks for a local edit among the uploaded files, using at most 5% of the time.
     private func searchEdit(in folder: String) {
         let start = ContinuousClock.now
         guard edit == nil, start >= nextEditSearch else { return }
@@ -197,7 +195,7 @@ final class LocalMerge {
         }
     }
 
-    /// Says how to name a link; `path` is the task's entry, if that can be asked for again.
+    /// Advice on getting a symlink followed; `path` is the task's entry, if it can be copied again.
     private func advice(on link: String, _ path: TreePath?) -> String {
         let start = "client: a download follows such a link only once you have named it; "
         guard let path else { return start + "name \(link) in --download or --upload" }
@@ -206,7 +204,7 @@ final class LocalMerge {
         return start + "if \(link) is yours, run: client cp \(Shell.line(words))"
     }
 
-    /// What to call a folder; `nil` for one that is not worth a line.
+    /// The name of a folder kind in notices; `nil` if it is not reported.
     private static func words(for kind: LocalOnlyFolder) -> String? {
         switch kind {
         case .virtualEnvironment: "a virtual environment"
@@ -219,7 +217,7 @@ final class LocalMerge {
 }
 
 extension MergeOptions {
-    /// The Unix time in nanoseconds at which a task's ID was drawn; `nil` for an ID that holds none.
+    /// The creation time in a task's ID, in Unix nanoseconds; `nil` if the ID has none.
     static func submissionTime(of task: String) -> Int64? {
         guard let high = TaskID(MemberID(task)?.array ?? task)?.value.high, high >> 12 & 0xF == 7
         else { return nil }
@@ -227,7 +225,7 @@ extension MergeOptions {
         return time.overflow ? nil : time.partialValue
     }
 
-    /// Has the merge know what the task did to its inputs, and tell the comparison.
+    /// Sets the output marks and download patterns, and links the merge to the comparison.
     mutating func heed(_ marks: OutputMarks, patterns: [String]?, _ local: LocalComparison?) {
         self.marks = marks
         downloads = patterns.flatMap { $0.isEmpty ? nil : try? DownloadGlobs($0) }

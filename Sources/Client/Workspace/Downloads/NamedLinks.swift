@@ -4,11 +4,11 @@ import FileTrees
 import Model
 import Synchronization
 
-/// The local links that the user has named, which a download therefore follows out of its folder.
+/// The local symlinks that the user has named, which a download may follow out of its folder.
 ///
-/// They are remembered for a later `client cp`, each until it leads somewhere else.
+/// Each is remembered for a later `client cp`, until its target changes.
 final class NamedLinks {
-    /// Those of this command, which count even if the cache cannot be written.
+    /// The links named in this command, which count even if the cache cannot be written.
     private static let typed = Mutex<Set<String>>([])
 
     private lazy var keys = NamedLinks.typed.withLock { $0 }.union(Memo.links.lines)
@@ -24,7 +24,7 @@ final class NamedLinks {
         let patterns = (try? DownloadGlobs(spec.files?.download ?? []))?.literalPaths ?? []
         let results = patterns + spec.checkpointFolders.compactMap { try? TreePath($0) }
         var named = results.flatMap { links(on: "\(files.top)/\($0)") }
-        // A project's file may be someone else's, and the user has confirmed only where its paths end.
+        // Someone else may have written magpie.toml; the user confirmed only its paths' targets.
         let listed = files.project?.file.uploads.map(\.path) ?? []
         for source in (try? files.sources(in: ".")) ?? [] {
             guard let sent = LocalPath(source.path).resolved else { continue }
@@ -38,7 +38,7 @@ final class NamedLinks {
         add(named)
     }
 
-    /// The first link on the way to a folder below `top` that leaves it, and that a task has made or had.
+    /// The first symlink on a folder's path that leads out of `top` and is not the user's own.
     static func foreignLink(toward folder: TreePath, in top: String, _ origins: FileOrigins)
         -> String?
     {
@@ -58,7 +58,7 @@ final class NamedLinks {
         _ = Memo.links.add(keys)
     }
 
-    /// The links on a path, each by the real path of its folder and its own name.
+    /// The symlinks along a path, each as its parent's real path plus its name.
     private static func links(on path: String) -> [String] {
         var folder = path.isAbsolutePath ? "/" : LocalPath(".").resolved
         return LocalPath(path).names.compactMap { name in
@@ -68,7 +68,7 @@ final class NamedLinks {
         }
     }
 
-    /// The real path to which a link leads, at which there may be nothing yet.
+    /// The real path of a symlink's target, which need not exist.
     private static func end(of link: String) -> String {
         let link = LocalPath(link)
         return LocalPath(link.linkTarget ?? link.path, in: link.parent.path).destination

@@ -11,7 +11,7 @@ final class PartReader: @unchecked Sendable {
     /// The manifests of the latest batch of parts.
     private(set) var prefetch: TreePrefetch?
     private var batch: Set<TreeView> = []
-    /// The marks that were read last; the chunks of an array mostly have the same ones.
+    /// The cached last `OutputMarks`; an array's chunks mostly have the same ones.
     private var latest: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
 
     init(_ api: BlobAPI) { self.api = api }
@@ -61,7 +61,7 @@ final class PartReader: @unchecked Sendable {
         return (try TreeManifest(root: digest, from: source), source)
     }
 
-    /// What the part's writer did to its inputs; blocks.
+    /// Reads which inputs the part's writer deleted or left unchanged; blocks.
     func marks(of part: ResultPart) throws -> OutputMarks {
         guard let tree = try part.marks?.tree().digest else { return OutputMarks() }
         if latest.tree != part.marks {
@@ -71,7 +71,7 @@ final class PartReader: @unchecked Sendable {
         return latest.marks
     }
 
-    /// The files of a failed chunk that a retry of its members wrote again; blocks.
+    /// The files of a failed chunk that a retry has rewritten; blocks.
     func replacedFiles(of part: ResultPart, _ manifest: TreeManifest) throws -> Set<TreePath> {
         try manifest.files(replacedBy: part.replacedBy) { BlobDownloader(api, tree: $0) }
     }

@@ -17,7 +17,7 @@ package struct TaskCopy {
     private let name, path, destination: String
     private let api: BlobAPI
 
-    /// Takes the task as the user named it; an empty path means all outputs, and `-` standard output.
+    /// Creates a copy; an empty `path` means all outputs, and destination `-` standard output.
     package init(of name: String, path: String = "", to destination: String, _ node: Connection) {
         (self.name, self.path, self.destination, api) = (name, path, destination, BlobAPI(node))
     }
@@ -85,7 +85,7 @@ package struct TaskCopy {
             let start = DownloadGlobs.literalStart(of: try TreePath(path))
             notices = await StoppedAttempts(api: api, task: task, path: start).notices()
         }
-        // Also where only an earlier attempt has the path.
+        // Print these even on failure: only an earlier attempt may have the path.
         defer { for notice in notices { Output.error(notice) } }
         let choice = TaskResults.Choice(path: path, checkpoint: from, attempt: attempt, rank: rank)
         let results = try await TaskResults(of: task, choice, api)

@@ -6,7 +6,7 @@ import Model
 ///
 /// One thread at a time; the methods block.
 final class TreePrefetch: @unchecked Sendable {
-    /// Roots and pages, which a download reads several times.
+    /// The cached manifest roots and pages, which a download reads several times.
     private var manifests: [BlobDigest: [UInt8]] = [:]
     private var sizeBytes = 0
     private var planned: Set<TreeBlob> = []
@@ -15,7 +15,7 @@ final class TreePrefetch: @unchecked Sendable {
     /// Enough for a million entries; further pages are fetched each time that they are read.
     private static let sizeBytesMax = 16 << 20
 
-    /// Fetches the manifests; one that cannot be had fails when its tree is read.
+    /// Fetches the manifests; an unavailable one fails only when its tree is read.
     init(_ trees: [BlobDigest], _ api: BlobAPI, isCanceled: @escaping () -> Bool) throws {
         data = BlobFeed(api, isCanceled: isCanceled)
         let feed = BlobFeed(api, isCanceled: isCanceled)
@@ -31,7 +31,7 @@ final class TreePrefetch: @unchecked Sendable {
         manifest(of: tree)?.pages.allSatisfy { manifests[$0] != nil } ?? false
     }
 
-    /// Announces data, in the order in which the trees will be read.
+    /// Queues blobs for fetching, in the order in which they will be read.
     func plan(_ blobs: [BlobDigest], of tree: BlobDigest) {
         data.expect(blobs.map { TreeBlob($0, of: tree) }.filter { planned.insert($0).inserted })
     }

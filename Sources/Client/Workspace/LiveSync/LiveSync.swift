@@ -15,7 +15,7 @@ package struct LiveSync: Sendable {
     private static let backoff: Duration = .seconds(10)
 
     private let files: LiveSyncFiles
-    /// The last download, which continues the rounds of live sync.
+    /// The final download, which shares the state of live sync.
     package private(set) var ending: FileReturn
     private var api: BlobAPI { ending.api }
 
@@ -40,9 +40,9 @@ package struct LiveSync: Sendable {
         }
     }
 
-    /// Catches up with a task that has ended, as far as the download of its outputs will not.
+    /// Syncs an ended task's last changes that the download of its outputs would miss.
     ///
-    /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
+    /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func finish(_ ended: TaskView) async -> Int32? {
         // A short last attempt may have come and gone between two polls.
         if ended.attempts.count > 1, let whole = try? await api.connection.task(ended.id) {

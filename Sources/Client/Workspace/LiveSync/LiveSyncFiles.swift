@@ -96,7 +96,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         }
         options.history = history
         options.note = { [note = options.note] in
-            // Every merge finds such a folder again, so only the last one reports it.
+            // Every merge finds the same untouched folders, so only the last reports them.
             if case .untouched = $0, !view.isTerminal { return }
             note($0)
         }
@@ -115,7 +115,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         guard !gone.isEmpty else { return }
         let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
         let options = local.options(for: selection, into: folder, hasEnded: false)
-        // A program replaces its checkpoints often, and their old versions would fill the disk.
+        // Old files in checkpoint folders are deleted, not kept: they would fill the disk.
         func isNamed(_ path: TreePath) -> Bool { namedFolders.contains { $0.contains(path) } }
         let ours = gone.filter { !isNamed($0) && history.isUnchanged($0, in: folder, options) }
         let restored = try restoreSent(among: Set(ours), options, reader)

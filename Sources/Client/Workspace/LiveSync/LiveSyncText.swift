@@ -10,7 +10,7 @@ enum LiveSyncText {
         return place + (began.caveat == nil ? "" : "; later changes may be missing")
     }
 
-    /// Names the files whose last changes an attempt has not passed on.
+    /// The notice for files that an attempt was still writing when it was stopped.
     static func unfinished(_ names: String, attempt: Int) -> String {
         "attempt \(attempt) was stopped while it was writing \(names), so those changes are left out"
     }
@@ -24,14 +24,14 @@ extension TaskView {
     /// Whether the task has live sync, but no `--checkpoint`.
     package var hasOnlyLiveSync: Bool { spec?.desk == true && spec?.checkpoint == nil }
 
-    /// Why its latest checkpoint was not stored, in the words for this kind of task.
+    /// Why the latest checkpoint was not stored, worded for live sync where that applies.
     package var warningText: String? {
         checkpointWarning.map {
             hasOnlyLiveSync ? LiveSyncText.warning($0) : CheckpointText.warning($0)
         }
     }
 
-    /// Where an attempt began, in the words for this kind of task.
+    /// Where an attempt began, worded for live sync where that applies.
     package func startText(_ began: AttemptStartView) -> String {
         hasOnlyLiveSync ? LiveSyncText.start(began) : CheckpointText.start(began)
     }

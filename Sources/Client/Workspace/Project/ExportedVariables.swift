@@ -64,7 +64,7 @@ struct ExportedVariables: Sendable {
             }
         }
         guard !hasOwnRoot, !names.contains("PATH"), let path = shell["PATH"] else { return }
-        // The node looks for the program before it has linked the project's path.
+        // Use the task's paths: the node searches PATH before it links the project's local path.
         let kept = path.fields(separatedBy: ":").filter { visible.missing($0) == nil }
             .map { $0.isAbsolutePath ? visible.project.place(of: $0) : $0 }
         settings.append(
