@@ -8,7 +8,7 @@ import { meter, panel, remark, table, taskLink } from "./widgets.js";
 /** @typedef {Card & { node: ClusterNode }} Row */
 
 /**
- * A figure that the driver does not give is left out; it is not zero.
+ * A gauge; omitted, not shown as zero, if the driver gives no value.
  * @param {number | undefined} value
  * @param {number | undefined} total
  * @param {(value: number, total: number) => string} words
@@ -40,7 +40,7 @@ export function gpuPanel(nodes) {
 }
 
 /**
- * A task's GPUs with their use: now, or else over its run.
+ * A task's GPUs with their current use, or else that of the whole run.
  * @param {NonNullable<Task["gpus"]>} usage
  * @param {Card[]} now
  */

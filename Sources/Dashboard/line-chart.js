@@ -9,7 +9,7 @@ import { clock, dateTime } from "./text.js";
  * @typedef {{ samples: S[], intervalMs: number, title?: string }} Trace
  */
 /**
- * One quantity. `ceiling` rounds the top of its scale, `tick` labels that, and `mark` is a level to compare with.
+ * One quantity. `ceiling` rounds up its maximum, `tick` formats the axis label, and `mark` is a reference line.
  * @template S
  * @typedef {{
  *   title: string, tone: string, height: number, value: (sample: S) => number, describe: (value: number) => string,

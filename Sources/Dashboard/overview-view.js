@@ -46,7 +46,7 @@ export function overviewView(route) {
 }
 
 /**
- * The members, and as many former ones as there is room for.
+ * Current members, then former ones, up to the row limit.
  * @param {ClusterNode[]} nodes
  */
 const membersFirst = (nodes) =>

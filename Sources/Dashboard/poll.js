@@ -20,7 +20,7 @@ const TICK_MS = 100;
 /** How many answers are kept, so that Back shows its view at once. */
 const SOURCES_MAX = 40;
 
-/** @type {Map<string, Source>} By last use. */
+/** @type {Map<string, Source>} Ordered by last use. */
 const sources = new Map();
 /** @type {Set<Source>} */
 let wanted = new Set();
@@ -105,7 +105,7 @@ async function load(path, source) {
   try {
     const response = await request(path, { signal: abort.signal });
     const data = await response.json();
-    // Latency only lowers the offset, so keep the largest, unless a clock has jumped.
+    // Latency only lowers the measured clock offset, so keep the largest, unless a clock has jumped.
     const offset = data.now_ms - Date.now();
     if (offset > clockOffset || offset < clockOffset - TIMEOUT_MS) clockOffset = offset;
     source.result = { data, headers: response.headers, updated: Date.now() };

@@ -66,7 +66,7 @@ export const legend = (counts, hasFigures = true) =>
     Boolean(counts[state]) && badge(state, hasFigures ? `${number(counts[state] ?? 0)} ${state}` : state)));
 
 /**
- * A node's state; for a live node in maintenance, that of its drain.
+ * A node's state, or its drain state if it is alive and has one.
  * @param {ClusterNode} node
  */
 export const nodeState = (node) => (node.state === "alive" && node.drain ? node.drain.state : node.state);

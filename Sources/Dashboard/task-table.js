@@ -64,7 +64,7 @@ function title(task, isExplained, node) {
 /**
  * @param {Task[]} tasks
  * @param {object} options
- * @param {string} [options.node] The node whose page this is; its rank of each task is named.
+ * @param {string} [options.node] On a node's page, that node; rows then show its rank.
  * @param {(task: Task) => unknown} [options.explains] The queued tasks whose reasons to wait are fetched.
  */
 export function taskTable(tasks, { node, explains = ({ ranks }) => ranks } = {}) {

@@ -23,7 +23,7 @@ const newerCursors = new Map();
 let last = null;
 
 /**
- * The page to show: while a new search loads, the old one; while the user is in the list, the same rows.
+ * The page to show; keeps the old rows while a search loads or the list has the focus or a selection.
  * @param {string} section
  * @param {string} path
  * @param {number} delayMs

@@ -45,7 +45,7 @@ export function nodeUsePanel(node, route) {
 }
 
 /**
- * A task that has ended has this panel only while a node keeps some of its history.
+ * A task's usage panel; omitted for an ended task once no node has its history.
  * @param {Task} task
  * @param {import("./route.js").Route} route
  */

@@ -63,7 +63,7 @@ export function usersView(route) {
   const [period] = PERIODS.find(([value]) => value === route.query.period) ?? PERIODS[1];
   /** @type {import("./poll.js").Polled<Share[]>} */
   const shares = poll("v1/shares");
-  /** @type {import("./poll.js").Polled<{ submitters: SubmitterUsage[] }>} The node reads every task for this. */
+  /** @type {import("./poll.js").Polled<{ submitters: SubmitterUsage[] }>} Costly: the node scans all tasks. */
   const usage = poll(withQuery("v1/usage", { since: period }), 30_000);
   const periods = choices("Period", PERIODS, period, (value) => ({ period: value }));
   return [

@@ -140,7 +140,7 @@ export const step = (title, changes) => h("a.button", {
 }, title);
 
 /**
- * The page of a list that a parameter of the view names, and links to its neighbours.
+ * The page of a list that the URL selects, and links to the adjacent pages.
  * @template T
  * @param {{ length: number, slice: (from: number, to: number) => T[] }} items
  * @param {number} size

@@ -26,7 +26,7 @@ package enum Action: TargetAction {
     case images(ImageEvent)
     indirect case trees(TreeService.Command)
 
-    // For the driver; `NodeEffect` and `Observation` explain them.
+    // Actions for the driver; see `NodeEffect` and `Observation`.
     indirect case container(ContainerID, ContainerCommand)
     indirect case store(BlobCommand)
     case armGuard(until: Instant)
@@ -38,10 +38,10 @@ package enum Action: TargetAction {
     indirect case preempted(Preemption)
     case stageEnded(AttemptStage, ContainerID, Duration)
 
-    // For this target.
+    // Actions for this module.
     case supervisor(ContainerSupervisor.Command)
     indirect case checkpoints(CheckpointCommand)
-    /// Handle a container's end that the runner did not just report.
+    /// Handle a deferred or synthesized container exit.
     indirect case containerEnded(ContainerID, ContainerEvent)
     /// Keep the tail of this container's log on other nodes.
     case replicateLog(ContainerID)
@@ -52,7 +52,7 @@ package enum Action: TargetAction {
     /// Open a new session, since the current one holds a forfeited claim.
     case replaceSession
 
-    // For scheduling.
+    // Actions for scheduling.
     case capacity(CapacityEvent)
     /// Leave the task to other nodes until the given time.
     case yielded(TaskID, until: Instant)

@@ -89,7 +89,7 @@ package struct Executor: Sendable {
         }
     }
 
-    /// Forgets the checkpoints of claims that are gone; call it every few seconds.
+    /// Releases the checkpoint parts of ended claims; call it every few seconds.
     package mutating func keepHouse() -> [Action] {
         checkpoints.keepHouse(isHeld: supervisor.holds)
     }

@@ -103,7 +103,6 @@ extension OutputsView {
 }
 
 extension AttemptView {
-    /// What the API shows of an attempt.
     init(_ attempt: AttemptStatus) {
         self.init(
             attempt: attempt.number, token: "\(attempt.token)",
@@ -128,7 +127,6 @@ extension RankView {
 }
 
 extension NodeView {
-    /// What the API shows of a member.
     init(_ node: NodeStatus) {
         self.init(
             id: "\(node.id)", name: node.name, address: "\(node.address)",

@@ -35,12 +35,12 @@ struct AccessRule: Sendable {
     }
 
     static let anyone = AccessRule(roles: nil)
-    /// The queue and the cluster's state.
+    /// For reading the queue and cluster state.
     ///
     /// The handler hides the details of others' tasks from users.
     static let everyRole = AccessRule(roles: APIRole.allCases)
     static let read = AccessRule(roles: [.read, .submit, .admin])
-    /// Requests that name no task.
+    /// For requests that name no task.
     ///
     /// The handler checks what a user's request refers to.
     static let create = AccessRule(roles: [.user, .submit, .admin])
@@ -63,7 +63,7 @@ struct AccessRule: Sendable {
         AccessRule(roles: [.submit, .admin], ownerLookup: lookup)
     }
 
-    /// Refuses a request unless the rule admits its caller, and returns it with the handler's `{id}`.
+    /// Checks the caller against the rule; returns the context, with any `{id}` it resolved.
     func authorize(_ context: APIContext, _ controllers: APIControllers) async throws -> APIContext
     {
         let caller = context.caller

@@ -23,7 +23,7 @@ struct Caller: Sendable {
     /// Whether the caller is limited to what it owns.
     var isRestricted: Bool { role == .user }
 
-    /// Whether the caller is this submitter; tasks from older nodes have none, so no owner.
+    /// Whether the caller is this submitter; older nodes' tasks have no owner.
     func owns(_ submitter: String?) -> Bool {
         // Not `==`, which equates differently spelled Unicode.
         submitter?.utf8.elementsEqual(name.utf8) == true

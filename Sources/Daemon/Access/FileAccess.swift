@@ -32,7 +32,7 @@ struct FileAccess: Sendable {
                 + "to this node, and the role user is limited to those; upload the files again")
     }
 
-    /// Refuses a user unless it owns the tree, and the blob is in the tree or also its own.
+    /// Requires that a user owns the tree, and that the blob is in it or is the user's own.
     func authorize(blob digest: BlobDigest, of tree: BlobDigest, for caller: Caller) async throws {
         try await authorize(tree: tree, for: caller)
         guard digest != tree, !mayUse(blob: digest, caller) else { return }

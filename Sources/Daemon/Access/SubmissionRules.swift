@@ -120,7 +120,7 @@ struct SubmissionRules: Sendable {
         return UnixAccount(user: own.user, group: own.group)
     }
 
-    /// Stops a task from entering a task it could not have submitted; `id` is unabbreviated.
+    /// Refuses a task exec access to one it could not have submitted; `id` is a full ID.
     func authorize(entering id: String, by caller: Caller) async throws {
         guard let task = caller.task else { return }
         let target = try await finder.resolve(MemberID(id)?.array ?? id)
@@ -220,7 +220,7 @@ extension Caller {
         }
     }
 
-    /// Refuses a user the ID of another's task, without revealing whether the specs match.
+    /// Refuses a user who reuses another's task ID, without revealing if the specs match.
     func checkRepeat(of id: TaskID, _ stored: TaskSpec) throws(Refusal) {
         guard !maySeeDetails(of: stored.submitter) else { return }
         throw Refusal(.conflict, "the ID \(id) already belongs to a different task")

@@ -30,7 +30,7 @@ extension NodeRequest {
         }
     }
 
-    /// A command's first word, unless that is a whole command line or a variable, typed by mistake.
+    /// A command's first word; `nil` if it looks like a command line or `KEY=VALUE`.
     fileprivate static func program(of command: [String]) -> String? {
         command.first.flatMap { $0.utf8.contains(where: " =\t\n".utf8.contains) ? nil : $0 }
     }

@@ -51,7 +51,7 @@ final class BlobService: Sendable {
         while await !observe(report) {
             guard (try? await Task.sleep(for: BlobService.retryInterval)) != nil else { return }
         }
-        // Must follow the inventory, which the core needs to know that a folder is stored.
+        // Report folders after the inventory, which tells the core that they are stored.
         runner?.keptWork.observe { report(.blobs(.folderKept($0))) }
         while (try? await Task.sleep(for: BlobService.sweepInterval)) != nil {
             await store.sweep()

@@ -38,7 +38,7 @@ final class SwarmFetch: Sendable {
         try await meetNeighbours()
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await self.followHolder() }
-            // Without neighbours, a second connection receives while the first is busy.
+            // Without neighbours, use a second connection to the holder to avoid idle time.
             group.addTask { [self] in
                 var count = 1
                 while !picker.withLock({ $0.hasNeighbours }), try await takeFromHolder(&count) {}

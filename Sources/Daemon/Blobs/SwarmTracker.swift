@@ -50,7 +50,7 @@ final class SwarmTracker: Sendable {
             let own = fetchers.firstIndex(of: peer) ?? 0
             let places = Self.distances.flatMap { [own - $0, own + $0] }.filter(
                 fetchers.indices.contains)
-            // A new fetcher needs only the latest keys, whose blobs may still be in transit.
+            // A new fetcher needs only the latest blobs' keys; those may still be in transit.
             let count = isWhole && cursor == 0 ? fetchers.count - 1 : Int(swarm.end &- cursor)
             return TreeNews(
                 isWhole: isWhole, neighbours: places.map { fetchers[$0] },

@@ -16,7 +16,7 @@ final class ChangeFeed: @unchecked Sendable {
     private var followers: [UInt64: AsyncStream<Void>.Continuation] = [:]
     /// How many more keep-alive intervals the buffer keeps changes while no stream is open.
     private var lingerCount = 0
-    /// Arrays announced within `arrayInterval`, each with its deferred announcement, if any.
+    /// Arrays whose change was published within `arrayInterval`, and any deferred update.
     private var paced: [TaskID: (() -> Void)?] = [:]
     private var lastNumber: UInt64 = 0
 

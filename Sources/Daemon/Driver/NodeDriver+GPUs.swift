@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 
 extension NodeDriver {
-    /// How many times to poll for GPU readings per 100 peers, which take about a second to query.
+    /// The most polls for GPU readings per 100 peers, which take a second to query.
     private static let gpuLooksMax = 20
     private static let gpuLookInterval: Duration = .milliseconds(50)
 

@@ -31,7 +31,7 @@ extension NodeDriver {
         }
     }
 
-    /// Waits for a chunk to meet a condition; its result may arrive in its row or its array's.
+    /// Waits for a chunk to meet a condition, watching both its row and its array's.
     func chunk(
         _ id: ChunkID, waitAtMost limit: Duration,
         until condition: @escaping @Sendable (TaskStatus) -> Bool

@@ -37,7 +37,7 @@ final class NodeDriver: @unchecked Sendable {
     private var outsideLoad = 0.0
     private var ports = FreePorts()
     private let changes: ChangeFeed
-    /// The task whose rank just changed; the core reports that task next, which is not published.
+    /// The task whose rank just changed, to suppress the task's own event that follows.
     private var rankOwner: TaskID?
     private var journal: NodeJournal
     private let backgroundLog = BackgroundLog()
@@ -211,7 +211,7 @@ final class NodeDriver: @unchecked Sendable {
         }.get()
     }
 
-    /// Stops the daemon once the core accepts `leave`, by when its leave message has been sent.
+    /// Stops the daemon once the core has accepted `leave` and sent its leave message.
     private func endDaemon(after leaving: EventLoopFuture<NodeReply>) {
         leaving.assumeIsolated().whenSuccess { [self] reply in
             guard case .accepted = reply else { return }

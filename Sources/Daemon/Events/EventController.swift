@@ -145,8 +145,8 @@ extension EventBuffer.Event {
         case .task(let task):
             try ByteBuffer(event: TaskView(task).shown(to: caller), as: "task", id: id)
         case .member(let node): try ByteBuffer(event: NodeView(node), as: "node", id: id)
-        // The space after the colon is optional. Clients of release 0.1.0 take only lines that have
-        // it, and would print a gap as if it were a task or a node.
+        // Omit the optional space after the colon, so that 0.1.0 clients skip this line instead of
+        // printing the gap as a task or a node.
         case .gap(let gap): try ByteBuffer(event: gap, as: EventGap.name, id: id, field: "data:")
         case .keepAlive: ByteBuffer(string: ": \nid: \(id)\n\n")
         }

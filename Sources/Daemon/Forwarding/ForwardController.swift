@@ -27,7 +27,7 @@ struct ForwardController: Sendable {
         }
         context.audit.note([("port", "\(port)")])
         guard context.request.headers[.upgrade]?.lowercased() == APIPaths.forwardProtocol else {
-            // Clients check their permissions this way, so do not audit it as a failure.
+            // Clients omit the upgrade to test their permissions, so audit no failure.
             context.audit.note([("connected", "false")])
             let body = ErrorBody(
                 code: "invalid",
@@ -54,7 +54,7 @@ struct ForwardController: Sendable {
         }
     }
 
-    /// Splices the client's connection to `leg`; the response only stops the server closing it.
+    /// Splices the client's connection to `leg`; the dummy response keeps it open.
     private func join(_ client: any NIOCore.Channel, _ leg: ForwardService.Leg) async throws
         -> Response
     {

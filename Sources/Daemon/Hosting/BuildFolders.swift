@@ -7,7 +7,7 @@ struct BuildFolders {
     let layout: HostLayout
 
     private let name = DataMarks.ownBuild.description
-    /// A folder with a file per build in use here, since other hosts cannot see our processes.
+    /// A folder that lists the builds in use here, for other hosts that share the home.
     private var uses: String { "\(layout.own)/uses" }
 
     /// Links the running program's build as the node's current build.

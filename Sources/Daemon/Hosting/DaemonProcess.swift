@@ -12,7 +12,7 @@ struct DaemonProcess {
     /// How long a daemon gets to exit after a signal; matches the systemd unit.
     private static let stopTimeMax: Duration = .seconds(30)
 
-    /// Uses the lock file's PID, which may be stale or remote, so it must have the file open.
+    /// Finds the daemon by the lock file's PID; `nil` unless that process has the file open.
     init?(using directory: String) {
         let lock = Files.realPath("\(directory)/lock")
         guard let id = Files.text(lock).flatMap({ pid_t($0) }),

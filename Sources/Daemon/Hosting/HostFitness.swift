@@ -42,7 +42,7 @@ struct HostFitness {
         report.enforced = ["cpu", "memory", "pids", "swap", "disk"].filter { limit in
             findings.contains { $0.subject == "\(limit) limits" && $0.level == .ok }
         }
-        // `up` may have enabled systemd lingering since, and reports its own remedy.
+        // Skip this warning: `up` may have enabled lingering, and reports its own remedy.
         var settled = ["logging out"]
         if geteuid() != 0, report.node?.limits == true {
             report.enforced = ["cpu", "memory", "pids", "swap"]

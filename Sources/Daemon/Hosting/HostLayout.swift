@@ -9,7 +9,7 @@ struct HostLayout {
     let host = HostIdentity()
     let user = UserNode(ProcessInfo.processInfo.environment)
 
-    /// Holds `builds`, `current` and `hosts`; hosts with one home folder share it.
+    /// The install folder (`builds`, `current`, `hosts`); shared if the home folder is.
     var programs: String { isRoot ? "/opt/magpie" : user.programs }
     /// The folder for this host's own files.
     var own: String { "\(programs)/hosts/\(isRoot ? "local" : host.name)" }

@@ -18,7 +18,7 @@ enum HostNetwork {
         return blocked
     }
 
-    /// Reports addresses and firewall, and flags a restart if an auto-chosen address is gone.
+    /// Reports addresses and firewall; asks for a restart if an automatic address is gone.
     static func describe(in report: inout HostReport) {
         report.addresses = NetworkInterface.all.filter { $0.ip.count == 4 }.map {
             PeerAddress(ip: $0.ip, port: 0)

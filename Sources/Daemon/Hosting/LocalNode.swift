@@ -70,7 +70,7 @@ struct LocalNode {
         try await describe(in: &report)
         for old in report.members
         where old.state.isMember && old.id != report.nodeID && old.name == report.node?.name {
-            // Evict only if it has no tasks: they may still run if only its data was lost.
+            // Evict only a node without tasks, since they may outlive its lost data.
             if old.address == report.node?.address, old.running == 0,
                 (try? await api.evict(old.id)) != nil
             {
@@ -106,7 +106,7 @@ struct LocalNode {
         }
     }
 
-    /// The IDs of the tasks that run here, and may not run again.
+    /// The IDs of the tasks that run here on their last allowed attempt.
     func lastAttempts() async throws -> [String] {
         guard let id = try identity()?.node else { return [] }
         let tasks: [TaskView]? = await read("\(APIPaths.tasks)?state=running&node=\(id)")
@@ -119,7 +119,7 @@ struct LocalNode {
 
     /// Checks that the node listens at its advertised address.
     ///
-    /// If not, its outgoing connections hide the fault until a second node has it too.
+    /// Outgoing connections would hide a wrong address until a second node has one too.
     func checkAddress() async throws {
         var report = HostReport()
         try await describe(in: &report)

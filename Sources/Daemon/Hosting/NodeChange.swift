@@ -30,7 +30,7 @@ struct NodeChange {
         try stored.beginChange()
         do {
             try stored.write(choices.wanted)
-            // A new node has nothing to roll back to, and its data must be found after a crash.
+            // Commit at once for a new node, so that its data is found after a crash.
             if !entry.isResuming { stored.commitChange() }
             try await restart(entry, before)
             if before.members.count > 1,
@@ -53,7 +53,7 @@ struct NodeChange {
         try service.stop()
     }
 
-    /// Rolls back the options and describes the outcome; the build stays, as it opened the data.
+    /// Rolls back the options, but not the build, which has opened the data; returns a note.
     private mutating func undo(_ entry: HostEntry, _ before: HostReport, cause: String) async throws
         -> String
     {

@@ -65,7 +65,7 @@ struct NodeChoices {
         } + far
     }
 
-    /// The new DHCP address that replaces a lost one chosen by `up` (marked by port 0).
+    /// The new DHCP address, if the one that `up` chose (marked by port 0) is gone.
     private static func successor(of advertised: String) -> String? {
         guard advertised.hasSuffix(":0"),
             let old = try? DaemonSettings.address(advertised, option: "").ip,

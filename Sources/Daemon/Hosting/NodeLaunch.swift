@@ -57,7 +57,7 @@ struct NodeLaunch {
             try HostLayout.write(token, to: tokenFile)
             return ["join", "--token-file", tokenFile, "--", seed]
         case .resume, nil:
-            // The daemon repairs or explains a database that cannot be read.
+            // If the database is unreadable, start anyway: the daemon repairs it or says why.
             let isEmpty = try? LocalNode(directory: directory).identity() == nil
             guard isEmpty == true else { return ["start"] }
             throw StartFailure(

@@ -100,7 +100,7 @@ struct StoredOptions {
         Files.exists(path) ? try TextFile(path: path).lines.map(\.text) : []
     }
 
-    /// Keeps the file's mode, by default 0644: users' clients read it to find their socket.
+    /// Writes the file and keeps its mode (default 0644): clients read it to find the socket.
     private func save(_ lines: [String], to target: String) throws {
         let mode = Files.permissions(path) ?? 0o644
         try HostLayout.write(lines.map { "\($0)\n" }.joined(), to: target, mode: mode)

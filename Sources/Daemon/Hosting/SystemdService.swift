@@ -15,7 +15,7 @@ struct SystemdService: NodeService {
         "LimitMEMLOCK", "OOMScoreAdjust",
     ]
 
-    /// Root's unit overrides the packaged one; a user's names its host, as homes may be shared.
+    /// The unit name: the packaged one for root, else per host, as homes may be shared.
     private var name: String {
         layout.isRoot ? "magpie.service" : "magpie-\(layout.host.name).service"
     }
@@ -25,7 +25,7 @@ struct SystemdService: NodeService {
     private var path: String { "\(folder)/\(name)" }
     private var systemctl: [String] { layout.isRoot ? ["systemctl"] : ["systemctl", "--user"] }
 
-    /// Adapts the packaged unit; `host` makes it a user's unit that runs only there.
+    /// Adapts the packaged unit; with `host`, as a user unit that runs only on that host.
     static func unit(from packaged: String, running words: [String], host: String?) -> String {
         let command = words.map {
             "\"" + $0.replacing("%", with: "%%").replacing(/["\\]/) { "\\\($0.output)" } + "\""

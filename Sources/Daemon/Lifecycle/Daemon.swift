@@ -242,7 +242,7 @@ enum Daemon {
         return entry
     }
 
-    /// The seeds of a node that is a member already; it starts without them if they are unusable.
+    /// The seeds for an existing member; empty if they do not resolve.
     private static func seedsOfMember(_ join: Join?, _ logger: Logger) -> [PeerAddress] {
         guard let join else { return [] }
         do {

@@ -174,7 +174,7 @@ struct ServerLifecycle: Sendable {
                 + "api=\(api)\(fingerprint)")
     }
 
-    /// Prints how to add machines: with a token at a terminal, and without one in a log.
+    /// Prints the join command, with a token only at a terminal.
     func printJoinLine() async {
         guard settings.logOutput.format == .text else {
             return driver.logger.info(

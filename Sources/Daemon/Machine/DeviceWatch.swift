@@ -45,7 +45,7 @@ struct DeviceWatch: Sendable {
             + (busy.isEmpty ? [] : [MachineFault(.gpuBusy, busy)])
     }
 
-    /// A copy with initial GPU readings; call it after the runner has recovered its containers.
+    /// A copy with initial GPU readings; call it after the runner's recovery.
     func reading(beside runner: ContainerRunner) -> DeviceWatch {
         var watch = self
         watch.readings = census.readings(of: inventory, tasks: runner.deviceUsers)
@@ -94,7 +94,7 @@ struct DeviceWatch: Sendable {
         }
     }
 
-    /// Queries the driver if due, and returns the tasks' PIDs from just before; else `nil`.
+    /// Queries the GPU driver and returns the tasks' PIDs per device; `nil` if not due.
     private mutating func askDriver(_ runner: ContainerRunner, on thread: BlockingQueue) async
         -> [Device: [Int32]]?
     {

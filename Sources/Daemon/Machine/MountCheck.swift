@@ -10,7 +10,7 @@ struct MountCheck {
 
     init(shared: [String], allowed: [String]) { (self.shared, self.allowed) = (shared, allowed) }
 
-    /// Reports missing mounts from the mount tables, without touching network files.
+    /// Finds missing mounts from the mount tables alone, with no network I/O.
     mutating func faults(
         table: @autoclosure () -> MountTable = MountTable(),
         configured: @autoclosure () -> [String] = configured()

@@ -26,7 +26,7 @@ struct CheckpointMetrics: Sendable {
             counts["stored", default: 0] += 1
             storeTimes.add(time)
         case .unchanged: counts["unchanged", default: 0] += 1
-        // Not a failure: the final checkpoint replaces it.
+        // Not a failure: a final checkpoint follows an interrupted one.
         case .notStored(let failure) where failure.cause == .interrupted && occasion == .periodic:
             break
         case .notStored(let failure), .setAside(_, let failure):

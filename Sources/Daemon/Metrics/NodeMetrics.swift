@@ -74,7 +74,7 @@ struct NodeMetrics: Sendable {
         text.gauge(
             "magpie_healthy", "1 if this node finds no problem in the cluster, else 0.",
             isOn: health.isHealthy)
-        // Skip peers' own findings, so that an alert fires once and names the right node.
+        // Skip problems that only peers have, so that an alert fires once, on the right node.
         let own = health.findings.filter { !$0.isPeersOwn }.map(\.code)
         // Skip findings about result copies, which are computed only on request.
         for code in ClusterHealth.Finding.Code.allCases

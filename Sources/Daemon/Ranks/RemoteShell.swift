@@ -5,7 +5,7 @@ import Runner
 
 /// Runs one container's `magpie-rsh` commands as exec sessions in the ranks of its attempt.
 ///
-/// `magpie-rsh` can only pick a roster entry, whose token pins one container.
+/// `magpie-rsh` can reach only the containers in the roster.
 struct RemoteShell: Sendable {
     typealias Input = NIOAsyncChannelInboundStream<ByteBuffer>
 
@@ -100,7 +100,7 @@ struct RemoteShell: Sendable {
     private func passOutput(of execSession: ExecSessionHandle, to channel: any NIOCore.Channel)
         async
     {
-        // The other rank may be paused; if it is dropped, the attempt ends.
+        // Keep retrying: the other rank may be paused. If it is dropped, the attempt ends.
         try? await ExecController.passOutput(
             as: RemoteShellFrames.frames,
             ask: { try await insist($0, in: execSession, for: channel) },

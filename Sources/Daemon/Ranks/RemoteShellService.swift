@@ -45,7 +45,7 @@ enum RemoteShellService {
         let stream = try NIOAsyncChannel<ByteBuffer, ByteBuffer>(
             wrappingChannelSynchronously: channel)
         let isAdmitted = connections.count.add(1, ordering: .relaxed).newValue <= connectionsMax
-        // The task ends with its connection, which ends with the container.
+        // This `Task` ends when the connection closes, at the latest with the container.
         Task {
             try? await stream.executeThenClose { input, _ in
                 guard !isAdmitted else { return try await shell.serve(input, on: channel) }

@@ -3,7 +3,6 @@ import ControlAPI
 import Model
 
 extension ScheduleView {
-    /// What a list shows of a schedule.
     init?(_ status: ScheduleStatus, on node: Node) {
         guard let times = status.spec.schedule else { return nil }
         self.init(id: status.id, times, of: status.spec, submitted: status.submitted)

@@ -46,7 +46,7 @@ struct DaemonSettings {
     var filesSizeBytesMax: UInt64?
     /// The disk limit for the cache of unpacked trees.
     var unpackedSizeBytesMax: UInt64?
-    /// The registry for image names that have none, or `docker.io`.
+    /// The registry for short image names; `docker.io` by default.
     var defaultRegistry: RegistryHost
     var logLevel: Logger.Level
     var logOutput: LogOutput

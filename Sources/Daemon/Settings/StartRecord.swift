@@ -44,7 +44,7 @@ struct StartRecord: Codable, Equatable {
         }
     }
 
-    /// Warns of options that were removed or only lost values; a new value is deliberate.
+    /// Warns of options removed or narrowed since `former`; a new value is deliberate.
     func warning(after former: StartRecord) -> String? {
         let lost = DaemonOptions.flags.filter { flag in
             guard flag.name != "config", let before = former.options[flag.name] else {

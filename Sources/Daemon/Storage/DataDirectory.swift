@@ -66,7 +66,7 @@ struct DataDirectory: ~Copyable {
     /// Where the local API of a directory's daemon listens.
     static func socket(in path: String) -> String { "\(path)/api.sock" }
 
-    /// - Returns: The directories that had to be made, outermost first.
+    /// Creates a directory and its parents; returns the new ones, outermost first.
     private static func make(_ path: String) throws -> [String] {
         if Files.exists(path) {
             guard Files.isDirectory(path) else {

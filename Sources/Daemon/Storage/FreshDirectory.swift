@@ -12,9 +12,8 @@ final class FreshDirectory: Sendable {
     private let made: [String]
     private let hasRun = Atomic(false)
 
-    /// Entries that still count as empty; a rootless daemon creates some before it re-execs.
+    /// Entries ignored in an "empty" directory; a rootless daemon makes some before re-exec.
     private static let blank: Set<String> = ["lock", "run", lostAndFound]
-    /// Belongs to the file system.
     private static let lostAndFound = "lost+found"
 
     /// Inspects a locked directory; `nil` if it is not empty or is unreadable.
@@ -49,7 +48,6 @@ final class FreshDirectory: Sendable {
         }
     }
 
-    /// - Returns: `nil` when the directory can't be read.
     private static func names(in directory: String) -> [String]? {
         try? FileManager.default.contentsOfDirectory(atPath: directory)
     }

@@ -12,7 +12,7 @@ struct CallingTask: Sendable {
         spec.volumes.contains(VolumeMount(source: folder, target: folder, isReadOnly: false))
     }
 
-    /// Makes a child that mounts host files inherit this task's account; throws if it gains access.
+    /// Gives a child with host mounts this task's account; throws if it asks for more access.
     func confine(_ child: inout TaskSpec) throws(AccessDenied) {
         child.account = child.usesHostFiles ? spec.account : nil
         try authorize(reaching: child)

@@ -14,7 +14,7 @@ final class ContainerListeners: Sendable {
     private let queue = DispatchQueue(label: "magpie.listeners")
     private let listeners = Mutex<[ContainerID: any NIOCore.Channel]>([:])
 
-    /// Serves the containers that an earlier daemon has left.
+    /// Starts listening in the containers that an earlier daemon left.
     init(runner: ContainerRunner, open: @escaping Opener) {
         self.open = open
         queue.async { [self] in runner.containers.forEach(listen) }

@@ -32,7 +32,7 @@ final class TaskSocket: Sendable, ConnectionLimit {
                 .childChannelOption(.allowRemoteHalfClosure, value: true)
                 .childChannelInitializer { [quiet] channel in
                     http.setup(channel: channel, logger: quiet).map { connection in
-                        // The task ends with its connection.
+                        // This `Task` ends when the connection closes.
                         _ = Task { await http.handle(value: connection, logger: quiet) }
                     }
                 }

@@ -63,7 +63,7 @@ package struct Eligibility: Sendable {
         reasons(against: spec, on: member).isEmpty
     }
 
-    /// Whether a member runs any task when it is not drained.
+    /// Whether a member accepts tasks, ignoring any drain.
     package static func runsTasks(_ member: NodeMetadata) -> Bool {
         NodeAbilities(member, assuming: true).has(.runsTasks)
     }

@@ -11,7 +11,7 @@ package enum Ineligibility: Hashable, Sendable {
     case troubled(NodeTrouble)
     /// The node's machine lacks something that the task needs.
     case faulty(MachineFault)
-    /// The node does not advertise what it allows; `release` is set if its version is the cause.
+    /// The node does not advertise what it allows; `release` is set if it is too old to.
     case unconfirmed(release: String?)
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)

@@ -66,7 +66,7 @@ package struct NodeAbilities: Sendable {
         }
     }
 
-    /// Whether a member runs tasks, unless it is drained.
+    /// Whether a member accepts tasks, ignoring any drain.
     package static func runsTasks(_ member: NodeMetadata) -> Bool {
         NodeAbilities(member, assuming: false).has(.runsTasks)
     }

@@ -34,7 +34,7 @@ package struct CheckpointInquiries: Sendable {
         wait = timing.inquiryWait
     }
 
-    /// Asks the reachable peers among the other members; ends with the supervisor's `resume`.
+    /// Asks `peers`, the reachable ones among `others`; ends with the supervisor's `resume`.
     mutating func start(
         _ number: UInt64, for claim: ContainerID, peers: [NodeID], among others: [NodeID],
         at now: Instant

@@ -144,7 +144,7 @@ package struct CheckpointService: Sendable {
             return inquiries.answered(number, by: peer, register)
         case .partQuery(let query):
             let rank = context.supervisor[query.container]
-            // Answer only while the rank runs: it is about to start, or its row will show its end.
+            // Ignore the query if the rank is still starting, or has ended (its row shows that).
             guard rank?.phase ?? .running == .running else { return [] }
             return parts.asked(query, by: peer, rank?.endCause == nil ? rank?.spec : nil)
         case .partAnswer(let answer): return rounds.answered(answer, context.round)

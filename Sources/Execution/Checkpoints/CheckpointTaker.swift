@@ -14,7 +14,7 @@ package struct CheckpointTaker: Sendable {
     struct Context {
         /// What the table knows of the task's checkpoints.
         let register: CheckpointRegister
-        /// Whether the claim is live, and the program runs or is a finished rank 0 awaiting others.
+        /// Whether the claim is live, and the program runs or is rank 0 awaiting other ranks.
         let isRunning: Bool
         /// Whether this node holds a lease but has no peer that could take a copy.
         let isAlone: Bool
@@ -193,8 +193,8 @@ package struct CheckpointTaker: Sendable {
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
     ) -> [Action] {
         guard let attempt = attempts[id] else { return [] }
-        // Omit the previous tree if it is damaged, or if a pending one makes "unchanged" ambiguous.
-        // Rank 0 ignores a pending tree, since a round needs a base.
+        // Omit the base tree if it is damaged, or a pending tree makes "unchanged" ambiguous. Rank
+        // 0 keeps it despite a pending tree, since a round needs a base.
         let isClear = attempt.pending == nil || attempt.role == .rankZero
         let previous = isClear ? attempt.recorded?.tree.digest : nil
         var request = CheckpointRequest(
@@ -205,7 +205,7 @@ package struct CheckpointTaker: Sendable {
         return [.store(.storeCheckpoint(id, request))]
     }
 
-    /// Makes a stored tree pending unless it is recorded, and releases the previous pending tree.
+    /// Marks a newly stored tree as pending, and releases the previous pending tree.
     private mutating func take(_ result: CheckpointResult, of id: ContainerID, _ context: Context)
         -> [Action]
     {
@@ -279,8 +279,8 @@ package struct CheckpointTaker: Sendable {
 
     /// A sequence number above all that the attempt has used.
     ///
-    /// A crash may lose a checkpoint locally that peers already know. So the number follows the
-    /// machine's clock, which runs for as long as the container does.
+    /// A crash may lose a number that peers have already seen, so it is derived from the machine's
+    /// clock, which outlasts the daemon.
     private func nextSequence(of id: ContainerID, _ context: Context) -> UInt64 {
         let known = context.register.lastSequence(of: id.token) ?? 0
         let milliseconds = UInt64(clamping: context.now.nanoseconds / 1_000_000)

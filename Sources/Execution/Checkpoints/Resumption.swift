@@ -40,7 +40,7 @@ struct Resumption: Sendable {
             $0.token >= newest?.token ?? .zero && $0.token < claim.id.token
                 && ($0.started != nil || $0.ended == nil)
         }
-        // Rows written after the final checkpoint name it; look at the other rows.
+        // Skip rows that already name their final checkpoint.
         let open = rows.filter { $0.outputs.checkpoint == nil && $0.phase <= .lost }
         if open.contains(where: { unheard.contains($0.node) }) { return true }
         // Otherwise only an attempt whose row has not arrived can have a newer checkpoint.

@@ -108,7 +108,7 @@ package struct Allocation: Sendable {
         switch event {
         case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
         case .killed(let cause): endCause = endCause ?? cause
-        // Keep the cause for a rank, whose peers were stopped, and for a forfeited claim.
+        // A rank (its peers were stopped) or a forfeited claim keeps its end cause.
         case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
         case .used(let used): usage = used
         case .stopped(let time): ended = time
@@ -157,8 +157,8 @@ package struct Allocation: Sendable {
 
     /// Whether the program had exited before the node decided to end it.
     ///
-    /// A daemon that was frozen decides before it sees the exit. Both times use the current wall
-    /// clock, which may have been set since. The margin covers imprecise file times.
+    /// A frozen daemon may decide before it sees the exit. Both times use the current wall clock,
+    /// in case it was set meanwhile. The margin covers imprecise file times.
     func exitedBeforeDecision(by clock: WallClock) -> Bool {
         guard let ended, let endDecided, !outlastsExit else { return false }
         return clock.time(at: endDecided) - ended > .seconds(1)

@@ -10,7 +10,7 @@ import Table
 /// a second node, notify the lock. Each wait is bounded, and losing the lease cancels none.
 struct AttemptEndings: Sendable {
     private enum Step: Sendable {
-        /// The outputs are being stored; has the attempt's last checkpoint, once known.
+        /// The outputs are being stored; the checkpoint is the attempt's last, if known.
         case storing(Allocation, ExitStatus, Checkpoint?)
         /// A killed container's files are being stored; `reason` is set if it vanished.
         case salvaging(Allocation, reason: String?)
@@ -18,9 +18,9 @@ struct AttemptEndings: Sendable {
         case copying(Set<BlobDigest>, settlement: Action)
     }
 
-    /// How long a task's last attempt waits for its copies, which continue after the close.
+    /// How long a task's last attempt waits for its outputs to be copied before it closes.
     ///
-    /// If its node is lost meanwhile, the lock closes the task as lost, whatever the row says.
+    /// Copying continues afterwards. If the node dies during the wait, the task counts as lost.
     static let lastAttemptWait: Duration = .seconds(1)
 
     private let timing: BlobTiming
@@ -59,7 +59,7 @@ struct AttemptEndings: Sendable {
         let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
         guard failure == nil, allocation.phase != .creating, !isReported,
             allocation.endCause != .forfeited,
-            // A chunk's row is collected early, so its outcome must record its log.
+            // Always store a chunk's log, since its row is collected early.
             spec.files != nil || spec.kind.isFolded || context.storesLogs
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
@@ -121,7 +121,7 @@ struct AttemptEndings: Sendable {
         }
         guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         outputs.checkpoint = checkpoint
-        // Drop the notice from the note: the outputs carry it now, and it does not fit twice.
+        // The outputs now carry the notice, and the row has no space for it twice.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
         }
@@ -234,7 +234,7 @@ struct AttemptEndings: Sendable {
 
     private mutating func settle(_ id: ContainerID, _ settlement: Action) -> [Action] {
         steps[id] = nil
-        // Without the claim, the next holder of the task closes it by its row.
+        // If the claim is lost, the task's next holder closes it from this row.
         return [unclaimed.remove(id) == nil ? settlement : .supervisor(.forfeit(id))]
     }
 }
@@ -245,7 +245,7 @@ extension Allocation {
 
     /// The files to store; none for a handed-back task, which starts over and must not wait.
     ///
-    /// A task with checkpoints keeps them: it resumes, so no later attempt writes them again.
+    /// With checkpoints they are stored anyway, since a resumed attempt does not rewrite them.
     fileprivate var filesToKeep: TaskFiles? {
         isHandedBack && spec.checkpoint == nil ? nil : spec.files
     }

@@ -4,7 +4,7 @@ package import Model
 package enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
     static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
-    /// Kept short: the longer row wins a merge, and the returning node's own reason should win.
+    /// Keep this text short: the longer row wins a merge, and the lost node's own should.
     package static let nodeLost = "its node was lost"
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
@@ -27,7 +27,7 @@ package enum AttemptReason {
     static let victimsLinger = "the tasks that were preempted for it have not ended"
     /// The reason for releasing a preemptor's claim when another node has room.
     package static let roomElsewhere = "a node became free before the preempted tasks had ended"
-    /// The reason for releasing a backfill claim that would delay the task the room is kept for.
+    /// The reason for releasing a backfill claim that would hold kept room too long.
     package static let lateForBackfill = "was not ready in time to use room kept for another task"
     /// The reason for releasing rank 0 when too few nodes have room for the other ranks.
     package static let roomTaken = "too few nodes had room left for its ranks"

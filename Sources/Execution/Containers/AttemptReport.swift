@@ -197,7 +197,7 @@ struct AttemptReport {
         return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
     }
 
-    /// False if the task is released after every attempt, and closed with its owning task.
+    /// False for ranks after 0: they are released after each attempt, and closed with their task.
     private var standsForItself: Bool { allocation.spec.kind.standsForItself }
 
     /// The GPU usage; omitted while a 0.1.0 node might show the field as text.

@@ -102,7 +102,7 @@ struct ContainerPreparer: Sendable {
     /// Creates the container once the image and all trees have arrived.
     mutating func create(_ allocation: inout Allocation, at now: Instant) -> [Action] {
         let id = allocation.id
-        // A rank's environment needs the roster, and nothing is preempted before that exists.
+        // A rank waits for the roster before it preempts or builds its environment.
         if allocation.hasRoster == false,
             allocation.claim.preemptions.isEmpty || !mutation.isOn(.preemptsBeforeRoster)
         {
@@ -154,7 +154,7 @@ struct ContainerPreparer: Sendable {
         return .ends(report.neverRan(reason: reason, backoff: .zero).actions)
     }
 
-    /// Records the starting checkpoint before the start, which the daemon may not outlive.
+    /// Records which checkpoint is resumed before the start, in case the daemon dies.
     func created(_ allocation: inout Allocation, _ context: ExecutionContext) -> Result {
         allocation.isCreated = true
         // A rank's row tells rank 0 that it is ready.
@@ -178,7 +178,7 @@ struct ContainerPreparer: Sendable {
     /// An image or a tree can't be fetched; ends the waits for it, and returns their claims.
     mutating func failed(_ root: BlobRoot) -> [ContainerID] { waits.failed(root) }
 
-    /// Updates the devices; cancels the fetch waits of `users`, and returns those that had one.
+    /// Updates the devices; cancels the fetches of `users`, and returns those affected.
     mutating func devicesChanged(_ offer: DeviceOffer, users: [ContainerID]) -> [ContainerID] {
         devices.replace(with: offer)
         return users.filter { waits.remove($0) }

@@ -5,7 +5,7 @@ extension ContainerSupervisor {
     /// Whether the node holds no claim.
     package var isEmpty: Bool { allocations.isEmpty }
 
-    /// Whether any of its programs has not ended.
+    /// Whether any program is still live.
     package var hasLiveContainers: Bool { allocations.values.contains { $0.phase != .ended } }
 
     /// Whether the node holds this claim.

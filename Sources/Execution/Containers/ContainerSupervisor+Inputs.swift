@@ -17,7 +17,7 @@ extension ContainerSupervisor {
         case thaw(ContainerID)
         /// Pass a signal on, or queue it until the program has started.
         case signal(ContainerID, Int32)
-        /// Start the task's container if it only waited for the disk.
+        /// Start the task's container if its attempt row is now on disk.
         case startIfReady(TaskID)
         /// Stop a container for another task, unless it is ending anyway.
         indirect case preempt(Preemption)

@@ -170,7 +170,7 @@ package struct ContainerSupervisor: Sendable {
     /// Deletes exited containers' layers after a write of the task table failed.
     package func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
 
-    /// A new session has kept this claim; if it was forfeited meanwhile, it must be released.
+    /// Notes that a new session kept this claim; a forfeited one is then released.
     package mutating func claimKept(_ id: ContainerID) {
         endings.claimKept(id)
         if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
@@ -245,8 +245,8 @@ package struct ContainerSupervisor: Sendable {
 
     /// Starts a created container once the write of its attempt row has succeeded or failed.
     ///
-    /// A restarted daemon treats a container without a row as an orphan, so the task would run
-    /// twice.
+    /// Without the row, a restarted daemon would treat the container as an orphan, and the task
+    /// would run twice.
     private mutating func startIfReady(
         _ task: TaskID, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
@@ -330,7 +330,7 @@ package struct ContainerSupervisor: Sendable {
             let reason = AttemptReason.endedBeforeCreation
             return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
-        // If not killed now, `.created` will do it. Only a kill stops the unpacking of inputs.
+        // Else `.created` kills it later. Kill early to abort the unpacking of inputs.
         let killsNow = allocation.isCreated || cause == .forfeited || allocation.spec.files != nil
         return killsNow ? allocation.id.kill(because: cause) : []
     }
@@ -341,8 +341,8 @@ package struct ContainerSupervisor: Sendable {
         guard allocations[id]?.phase == .ended else {
             return end(id, because: .forfeited, context, table)
         }
-        // The end is in the table, but may not have reached the lock. This node may be the only one
-        // that can close the task.
+        // The lock may have missed the attempt's end, and perhaps only this node can close the
+        // task, so reconsider it.
         allocations[id] = nil
         return [.reconsider(id.task)]
     }

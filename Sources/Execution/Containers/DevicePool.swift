@@ -68,7 +68,7 @@ package struct DevicePool: Sendable {
     /// Frees the devices of a container that has no processes, and will get none.
     mutating func release(_ id: ContainerID) {
         guard let devices = held.removeValue(forKey: id) else { return }
-        // A container whose record was unreadable shares its devices with their real holders.
+        // Do not free devices shared with an adopted container whose record was unreadable.
         let taken = Set(held.values.joined())
         free += devices.filter { offered.contains($0) && !taken.contains($0) }
     }

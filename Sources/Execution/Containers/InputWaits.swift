@@ -4,8 +4,8 @@ import Table
 
 /// Measures how long tasks have lacked their inputs, by this node's own clock.
 ///
-/// Summing the attempts' backoffs may overestimate: a holder with a stale table picks a shorter
-/// one, and a crashed holder's never reaches the lock.
+/// Summing the attempts' backoffs may overestimate: a holder with a stale table uses a shorter
+/// backoff, and one that crashes applies none.
 struct InputWaits: Sendable {
     /// When this node first saw each task lack an input; at most one entry per record.
     private var since: [TaskID: Instant] = [:]

@@ -4,11 +4,10 @@ package import Table
 
 /// Keeps the node's lock session open, and the guard's deadline in step with the lease.
 ///
-/// Both wait until every container without a lease has ended. A new session releases the claims
-/// that it does not name, so those must not be running. The guard has one deadline for all
-/// containers, and a kill may hang until the old lease ends and another node gets the claim. So the
-/// deadline must not be extended before the kill is done. A frozen container delays neither: it is
-/// thawed only explicitly, or to be killed.
+/// Both steps wait until every container without a lease has ended. A new session releases the
+/// claims that it does not name, so those must not be running. The guard has one deadline for all
+/// containers, so extending it during a hung kill would let a container outlive its claim. Frozen
+/// containers delay neither step: they are thawed only explicitly, or to be killed.
 package struct LeaseKeeper: Sendable {
     private let node: NodeID
     /// Whether the node wants a session, and opens one as soon as it may.
@@ -54,7 +53,7 @@ package struct LeaseKeeper: Sendable {
 
     /// Notes an open session, which proves that no duplicate of this node runs its attempts.
     ///
-    /// - Returns: Whether one could until now; `lostAttempt` may then find more.
+    /// - Returns: `true` the first time; `lostAttempt` may then find more attempts.
     package mutating func sessionOpened() -> Bool {
         defer { mayRunElsewhere = false }
         return mayRunElsewhere
@@ -101,9 +100,9 @@ package struct LeaseKeeper: Sendable {
 
     /// Whether the session and the guard allow new claims.
     ///
-    /// Under an earlier process's session the lock would grant its claims again, and the disk may
-    /// have lost them: two runs would share a token. And no container can be created before the
-    /// guard has the lease's deadline.
+    /// Reusing an earlier process's session could give two runs one token, if the disk lost a claim
+    /// and the lock granted it again. Also, no container can be created before the guard has the
+    /// lease's deadline.
     package var allowsClaims: Bool { !needsSession && pendingDeadline == nil }
 
     /// The row that marks this node's attempt as lost, for a task without an allocation.
@@ -116,7 +115,7 @@ package struct LeaseKeeper: Sendable {
         else { return nil }
         row.phase = .lost
         row.exit = nil
-        // The end time stays unknown: it may be long before another node took the task.
+        // Leave the end time unset: the attempt may have ended long ago.
         row.reason = row.reason.lost(AttemptReason.nodeRestarted)
         return row
     }

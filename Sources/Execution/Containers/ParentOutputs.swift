@@ -28,7 +28,7 @@ package struct ParentOutputs {
                 throw .unknown("the results of task \(dependency.parent) are not on its node")
             }
             var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
-            // Apply deletions between jobs too: they expect one folder, and have no option for it.
+            // Slurm jobs always inherit deletions, since they expect one shared folder.
             if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {
                 imported.deletions = ImportedDeletions(patterns: parent.spec.files?.downloads ?? [])
                 imported.deletions?.isSubmitter = spec.submittingTask == parent.id

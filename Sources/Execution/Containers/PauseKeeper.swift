@@ -10,7 +10,7 @@ struct PauseKeeper: Sendable {
 
     init(mutation: NodeMutation?) { self.mutation = mutation }
 
-    /// Forfeits or pauses containers, since a session can end before the guard's deadline.
+    /// Forfeits or pauses containers at once, without waiting for the guard's deadline.
     func leaseEnded(for allocations: [Allocation]) -> [Action] {
         allocations.filter(\.isLeaseBound).map { .supervisor(.forfeit($0.id)) }
             + allocations.filter { $0.pauses && ($0.phase == .starting || $0.phase == .running) }
@@ -34,7 +34,7 @@ struct PauseKeeper: Sendable {
         }
     }
 
-    /// Thaws a container, unless the table shows that a forced quorum revived a stale claim.
+    /// Thaws a container, or kills it if its claim is stale, as after a forced quorum.
     func thaw(_ allocation: inout Allocation, _ table: TaskTable) -> [Action] {
         let (id, isUnchecked) = (allocation.id, mutation.isOn(.resumesUnclaimed))
         guard allocation.pause.isFrozen, allocation.endCause != .forfeited || isUnchecked else {

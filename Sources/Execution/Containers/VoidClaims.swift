@@ -5,7 +5,7 @@ package import Table
 package struct VoidClaims: Sendable {
     /// A node's claims up to this token are void, because the lock expired its session.
     private var expiredUpTo: [NodeID: FencingToken] = [:]
-    /// No task waits for a node's claims up to this token, because an operator forgot the node.
+    /// Per node that an operator forgot, the token up to which no task waits for it.
     private var forgottenUpTo: [NodeID: FencingToken] = [:]
 
     /// Starts with no void claims.

@@ -5,8 +5,7 @@ package import Model
 package enum LogCopyCommand: Hashable, Sendable {
     /// Append an excerpt to the copy, overwriting any overlap.
     ///
-    /// Copies are limited singly and in total: the oldest output goes first, then the oldest
-    /// copies.
+    /// A full copy drops its oldest output, and a full store its oldest copies.
     case keep(LogChunk)
     /// Read the copy, then answer `logRead` at once; with `nil` when there is none.
     case read(LogReadID, LogStart)

@@ -51,8 +51,8 @@ struct LogRead: Sendable {
 
     /// The reply when neither the original nor a stored log could be read.
     ///
-    /// `best` is the longest copy found. A slow holder still has the whole log, so while it is
-    /// reachable, a copy with a gap or without an end marker is not taken as complete.
+    /// `best` is the longest copy found. While the log's node is reachable, an incomplete copy is
+    /// refused, since that node may just be slow.
     func reply(copy best: LogChunk?, _ table: TaskTable, _ membership: Membership) -> NodeReply {
         if isOriginalGone, best == nil { return reply(original: nil, table) }
         let isWhole = best.map { !$0.hasGap(after: start) && ($0.isEnd || !$0.entries.isEmpty) }
@@ -70,7 +70,7 @@ struct LogRead: Sendable {
         // A copy that was cut off has no end marker: it ends where nothing follows.
         if chunk.entries.isEmpty, !chunk.isEnd {
             chunk.isEnd = true
-            // Mark it as cut only if the attempt ended, and so may have written more; not if lost.
+            // Only an attempt that completed or failed counts as truncated; a lost one does not.
             let phase = row(table)?.phase
             chunk.isCut = phase == .complete || phase == .failed
         }

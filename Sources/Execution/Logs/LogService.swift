@@ -38,7 +38,7 @@ package struct LogService: Sendable {
     private static let copiesAskedMax = 4
     /// How long one read for the copier waits for output.
     private static let copyWait: Duration = .seconds(30)
-    /// The time between resuming two logs; each one scans all members.
+    /// The delay between resuming logs, since each resume scans all members.
     private static let resumeInterval: Duration = .milliseconds(10)
 
     private let node: NodeID
@@ -203,7 +203,7 @@ package struct LogService: Sendable {
         return [.timer(.logs(.copyDue(container)), due: now)]
     }
 
-    /// Resumes given-up logs, and adds running programs' logs that were over the limit.
+    /// Resumes copying given-up logs, and starts on those that the limit kept out.
     package mutating func peersChanged(running: [ContainerID], at now: Instant) -> [Action] {
         let resumed: [Action] = copier.resume(at: now).enumerated().map { place, container in
             .timer(.logs(.copyDue(container)), due: now + LogService.resumeInterval * place)

@@ -1,10 +1,10 @@
 import Model
 import Table
 
-/// Keeps collected chunks' logs that were not stored as trees, until their array is collected.
+/// Keeps the logs of collected chunks that have no stored tree, until their array is collected.
 ///
-/// The runner and the store of copies have their own limits. A log that is forgotten here, at
-/// `countMax` or in a restart, is deleted when it expires there.
+/// A log that is no longer tracked, after `countMax` or a restart, expires by the limits of the
+/// runner or of the store of copies.
 struct UnstoredLogs: Sendable {
     /// How many logs of one array are remembered.
     static let countMax = 16_384
@@ -36,7 +36,7 @@ struct UnstoredLogs: Sendable {
 }
 
 extension TaskRecord {
-    /// An attempt's outputs, from its row or else from the close with its token.
+    /// An attempt's outputs, from its row or else from the task's outcome.
     func outputs(of token: FencingToken) -> AttemptOutputs {
         let reported = attempts.last { $0.token == token }?.outputs ?? AttemptOutputs()
         guard reported.isEmpty, let close, close.token == token else { return reported }

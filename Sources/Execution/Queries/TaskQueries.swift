@@ -237,8 +237,8 @@ package struct TaskQueries: Sendable {
         case .probe(let id):
             guard case .client(let probe) = probes.remove(id) else { return [] }
             let text = unanswered(probe.task, on: probe.holder, membership)
-            // For a signal, use the unreachable-node code, so that a client which wants the task to
-            // end cancels it.
+            // Report a signal's timeout like an unreachable node, so that the client falls back to
+            // canceling.
             let refusal =
                 probe.kind == .stats
                 ? Refusal(.unavailable, "\(text); try again later")

@@ -60,7 +60,7 @@ package struct UseHistory: Sendable {
                 })
         }
 
-        /// The time since the last measurement, as a multiple of the time that was measured.
+        /// The time since the last sample, divided by the span of all samples.
         func staleness(at now: WallTime) -> Double {
             Double(abs(now.milliseconds - last.milliseconds))
                 / Double(last.milliseconds - first.milliseconds + 1)

@@ -65,7 +65,7 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
-        // Releases before 3 run no ranks, so metadata that shows one is stale.
+        // Releases before 3 run no ranks, so such a feature level would be stale.
         let older = roster.entries.dropFirst().filter {
             context.ranks.membership.member($0.node)?.metadata.features == .release3
         }

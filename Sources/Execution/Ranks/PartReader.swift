@@ -44,7 +44,7 @@ struct PartReader: Sendable {
         if let answer = ranks[id]?.answer, answer.query == query {
             return [send(answer, to: asker)]
         }
-        // A read of an ended program replaces one that still waits for a quiet moment.
+        // A final read replaces a periodic one that still waits for a quiet moment.
         if let open = ranks[id]?.open, occasion == .periodic || open.request.occasion == occasion,
             open.query == query || occasion == .periodic
         {

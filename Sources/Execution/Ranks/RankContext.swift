@@ -21,7 +21,7 @@ package struct RankContext {
         if record.outcome != nil { return true }
         guard let row = record.latestAttempt, row.token >= token else { return false }
         if row.token > token || row.phase.isTerminal { return true }
-        // The rank's node reports the exit even without a lease.
+        // Not over yet: the rank's node will report the exit even without a lease.
         if row.isStoringOutputs, membership.isReachable(row.node) { return false }
         // A paused rank is over once the leader has marked it as lost.
         return record.spec.onPartition != .pause && voids.isExpired(token, of: row.node)

@@ -11,7 +11,7 @@ package struct RankDuty: Sendable {
         case prepared
         /// The rank's container may start.
         case cleared
-        /// Rank 0's container has ended in this way, which is reported once the others have ended.
+        /// Rank 0's container has ended; the event is reported once all ranks have ended.
         case exited(ContainerEvent)
     }
 
@@ -31,12 +31,12 @@ package struct RankDuty: Sendable {
     let survivesLoss: Bool
     /// This rank's current step.
     package var step = Step.preparing
-    /// What rank 0 reports, once that is decided.
+    /// The result that rank 0 reports, once decided.
     var verdict: RankVerdict?
     /// Whether the rank fetches its inputs before it waits for a roster.
     ///
-    /// Rank 0 does so only after a failed start: it may have to fall back to an older checkpoint,
-    /// and should not hold other nodes for lost inputs.
+    /// Rank 0 does so only after a failed start, so that it can fall back to an older checkpoint
+    /// and ties up no other nodes if the inputs are lost.
     var fetchesFirst = true
 
     /// Creates the state for one attempt; `task` may be unknown to a restarted daemon.
@@ -88,7 +88,7 @@ extension Allocation {
     /// Whether the container exists, and must not start before those of the other ranks do.
     var awaitsRanks: Bool { isCreated && claim.rank.map { $0.step != .cleared } == true }
 
-    /// Whether this rank is ready but not started, so rank 0 may already have started.
+    /// Whether this rank's container awaits its start; rank 0 may already be running.
     package var isReadyRank: Bool { spec.owningTask != nil && isCreated && phase == .creating }
 
     /// Whether the rank has its roster; `nil` if the allocation is not a rank.
@@ -97,13 +97,13 @@ extension Allocation {
     /// Whether this is rank 0, whose attempt lasts until the other ranks have ended.
     var outlastsExit: Bool { spec.leadsRanks }
 
-    /// Rank 0's node, the preferred replica of this rank's checkpoint part, as it needs it anyway.
+    /// Rank 0's node: the preferred place to copy this rank's checkpoint part to.
     var partCollector: NodeID? {
         spec.owningTask != nil && spec.checkpoint != nil
             ? spec.ranks?.roster?.entries.first?.node : nil
     }
 
-    /// Rank 0's token for this rank's row; rank 0 itself has it only once all ranks have ended.
+    /// Rank 0's token, to record in the row; `nil` on rank 0 until all ranks have ended.
     var servedClaim: FencingToken? {
         claim.rank.flatMap {
             spec.owningTask != nil || $0.verdict?.isWhole == true ? $0.attempt : nil

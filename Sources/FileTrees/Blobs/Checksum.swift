@@ -1,7 +1,7 @@
 import Crypto
 import Foundation
 
-/// A checksum to recheck verified bytes, ten times as fast as SHA-256 without CPU support.
+/// A fast checksum for rechecking verified bytes: ten times the speed of software SHA-256.
 ///
 /// It is GMAC with a fixed key, so it detects corruption, but not forgery.
 package struct Checksum {

@@ -19,7 +19,7 @@ package struct TreeNews: Equatable, Sendable {
     package static let keysMax = 32_768
     /// The maximum encoded size.
     package static let sizeBytesMax = 8 * keysMax + 1_024
-    /// The dummy root of news requests, whose blob field is the tree and offset the cursor.
+    /// The dummy root of news requests, which pass the tree as blob and the cursor as offset.
     package static let root = BlobDigest(hashing: Array("tree news 1".utf8))
 
     /// Makes news; the defaults are the state before the first request.

@@ -104,7 +104,7 @@ struct ItemReader {
         return bytes
     }
 
-    /// A content digest independent of packing, since large files are split by content.
+    /// A digest of a file's content that does not depend on how it was packed.
     mutating func identity(of item: FileListing.Item) throws -> BlobDigest {
         guard item.entry.sizeBytes > TreeBuilder.packedSizeBytesMax else {
             let content = try content(of: item) + item.entry.linkTarget

@@ -9,7 +9,7 @@ package struct OutputMarks: Hashable, Sendable {
     package var deleted: Set<TreePath> = []
     /// The files, links and empty folders among the outputs that are as they were sent.
     package var unchanged: Set<TreePath> = []
-    /// Other outputs that the task did not write: a parent's, or with only a new mode or time.
+    /// Outputs whose content the task did not write: a parent's, or with a new mode or time.
     ///
     /// They count as results, but content written by another chunk or rank wins.
     package var carried: Set<TreePath> = []

@@ -10,7 +10,7 @@ package struct TreeBrowser: Sendable {
 
     private let pages: [BlobDigest]
     private let fetch: Fetch
-    /// The current page's number, and (`records`) its unread records.
+    /// The current page's number; `records` are its unread records.
     private var page = -1
     private var records: ArraySlice<ManifestRecord> = []
 
@@ -74,7 +74,7 @@ package struct TreeBrowser: Sendable {
         return extent
     }
 
-    /// Moves past the first entry that meets a condition, which must hold for all later ones too.
+    /// Seeks past the first entry that meets a monotonic condition, and returns it.
     private mutating func nextEntry(where isReached: (TreePath) -> Bool) async throws -> TreeEntry?
     {
         func isWanted(_ record: ManifestRecord) -> Bool {

@@ -1,14 +1,14 @@
 package import Model
 
 extension TreeManifest {
-    /// How much content of the later trees is compared; a file beyond that counts as different.
+    /// The most bytes that are compared; further files count as different.
     package static let comparedSizeBytesMax: UInt64 = 16 << 20
 
     /// Finds this tree's files and links whose content is not at the same path in any of `trees`.
     ///
-    /// A later file that was only appended to still has the content. Both lists are sorted.
+    /// A file that was only appended to counts as present.
     ///
-    /// - Returns: The paths that no later tree has, and the paths whose content differs there.
+    /// - Returns: The paths that no later tree has, and those that differ there; both sorted.
     package func files(
         missingFrom trees: [BlobDigest], where isWanted: (TreePath) -> Bool,
         sourceOf: (BlobDigest) throws -> any BlobSource

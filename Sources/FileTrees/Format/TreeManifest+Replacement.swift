@@ -3,8 +3,8 @@ package import Model
 extension TreeManifest {
     /// This tree's files and links that have a different version in one of the later `trees`.
     ///
-    /// Only pages are read. An entry with equal size and time is an input that both trees kept. A
-    /// database's journals count as replaced with it.
+    /// Only pages are read. Entries of equal size and mtime count as the same. Replacing a database
+    /// replaces its journals too.
     package func files(
         replacedBy trees: [BlobDigest], sourceOf: (BlobDigest) throws -> any BlobSource
     ) throws -> Set<TreePath> {

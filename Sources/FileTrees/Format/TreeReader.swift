@@ -142,7 +142,7 @@ private struct RecentBlobs<Value> {
             if index != slots.count - 1 { slots.append(slots.remove(at: index)) }
             return slots[slots.count - 1].value
         }
-        // Evict a large file's piece at once: it recurs only in runs, such as zeros.
+        // Evict a large file's blob at once: it repeats only consecutively, as with zeros.
         if slots.last?.extent.isWholeBlob == true { slots.removeLast() }
         var sizeBytes = slots.reduce(extent.blobSizeBytes) { $0 + $1.extent.blobSizeBytes }
         while sizeBytes > Self.sizeBytesMax || slots.count >= Self.countMax {

@@ -13,14 +13,14 @@ package struct RepositoryUpload {
 
     /// The destination of the `.git` that the user named.
     private let home: TreePath
-    /// The project's ignore rules if `.git` is sent automatically, and so without credentials.
+    /// The project's ignore rules; set if `.git` is sent implicitly, minus credentials.
     private let project: IgnoreContext?
     private var places: [Place] = []
     private var sources: [PackSource] = []
     /// The folders whose settings and alternates are rewritten already.
     private var adapted: Set<[UInt8]> = []
 
-    /// Expands each source that sends a `.git` as `.git`, and adds nested repositories.
+    /// Adds the folders that each `.git` source refers to, and nested repositories.
     ///
     /// - Throws: `FileTreeError` if a named `.git` is dangling, or the sources cannot be walked.
     package static func completing(_ sources: [PackSource]) throws -> [PackSource] {

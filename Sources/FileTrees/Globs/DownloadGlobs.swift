@@ -17,7 +17,7 @@ package struct DownloadGlobs: Sendable {
     }
 
     private var patterns: [Pattern] = []
-    /// Literal paths that also match, and (`parents`) the folders above them.
+    /// Literal paths that also match; `parents` are the folders above them.
     private var paths: Set<TreePath> = []
     private var parents: Set<TreePath> = []
 

@@ -2,7 +2,7 @@ import Glibc
 
 /// Why the ignore rules leave an entry out of an upload.
 package enum Exclusion: Sendable {
-    /// Git ignores the entry, and the upload is not a project.
+    /// Git ignores the entry, and the upload has no `magpie.toml`.
     case git
     /// A rule of `.magpieignore` matches it.
     case rule

@@ -19,7 +19,7 @@ package final class IgnoreContext: Hashable, Sendable {
     private let warnings = Mutex<Set<String>>([])
 
     private let excluded = Mutex<[TreePath: Exclusion]>([:])
-    /// In a project, the real paths in the command; they are sent even if cache or build folders.
+    /// A project's paths that the command names; sent even if they are cache or build folders.
     private let projectPaths: [[UInt8]]?
 
     private static let warningCountMax = 10
@@ -91,7 +91,7 @@ package final class IgnoreContext: Hashable, Sendable {
         let bases = [environment["XDG_CONFIG_HOME"], environment["HOME"].map { "\($0)/.config" }]
         let base = bases.compactMap { $0 }.first { !$0.isEmpty }
         var answer = Answer(excludesPath: base.map { Array("\($0)/git/ignore".utf8) })
-        // A hook sets GIT_DIR alone, which would make any subfolder the top of the working tree.
+        // Ignore a Git hook's lone GIT_DIR, which would make any subfolder the repository's top.
         let isNamed =
             isTop && environment["GIT_DIR"] != nil
             && (environment["GIT_WORK_TREE"] != nil || !isInRepository)

@@ -64,7 +64,7 @@ struct IgnoreRules {
             if git.isIgnored, listing?.isEmpty != false { git.leaveRepository() }
             try load()
         }
-        // Ignore an empty list: Git ignores this folder, or knows only its name.
+        // Skip an empty list: the folder is Git-ignored, or Git lists only its name.
         if listing?.isEmpty == false { git.use(listing, depth: names.count) }
         if git.isIgnored, rest == .whatGitKeeps, context?.isProject != true {
             context?.warn(
@@ -88,7 +88,7 @@ struct IgnoreRules {
     /// Moves into a subfolder that is sent or searched.
     mutating func enter(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
         move(into: name)
-        // A folder with files of the outer repository is not treated as a nested one.
+        // A folder with files that the outer repository tracks is not a nested repository.
         if rest == .whatGitKeeps, case let kind = git.listedKind(of: names), kind != .parent {
             if Self.has(.git, in: path) {
                 let answer = context?.answer(about: path, isTop: false, repository: path)

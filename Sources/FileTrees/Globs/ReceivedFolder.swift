@@ -1,7 +1,7 @@
 import Glibc
 import Model
 
-/// `/work` in a task that submits others; the files that it was sent count as tracked.
+/// The `/work` of a head job, whose received files count as tracked by Git.
 struct ReceivedFolder: Sendable {
     let path = Array(TaskFiles.directory.utf8)
     /// A time after the files were unpacked, and before the program began.

@@ -11,7 +11,7 @@ package final class WorkRules {
 
     private struct Level {
         var path = TreePath.root
-        /// This folder in the task's own files, and (`inputs`) in an overlay's lower layer.
+        /// This folder in the task's own files; `inputs` is it in the overlay's lower layer.
         var own: Descriptor?
         var inputs: Descriptor?
         var gitFiles: [IgnoreFile] = []

@@ -8,7 +8,7 @@ struct CompanionSet {
         let suffix: [UInt8]
         let status: FileStatus
 
-        /// A journal is applied even to the wrong main file; an index is at worst stale.
+        /// Whether this is a journal, which corrupts a wrong main file; an index only goes stale.
         var isJournal: Bool { suffix.first == UInt8(ascii: "-") }
     }
 

@@ -13,7 +13,7 @@ package final class FolderComparison {
         package var moved: [TreePath] = []
         /// The backup folder, in `.magpie/replaced`.
         package var place = ""
-        /// The topmost paths that were not sent, at or below which the task has replaced a file.
+        /// The topmost unsent local paths in which the task's outputs replaced a file.
         package var unsent: [TreePath] = []
         /// Stale downloads in folders that were not sent and that the task recreated.
         package var leftovers: [TreePath] = []
@@ -109,7 +109,7 @@ package final class FolderComparison {
 
     /// Records that the task's version replaced a local file that was not sent.
     ///
-    /// Compiled code is skipped: it is the same whether or not its old version was there.
+    /// Compiled code is skipped, since a build does not depend on its old output.
     func noteUnsent(_ path: TreePath, _ file: Descriptor?) {
         guard isWhole, !path.isBytecode, !Self.compiledMarks.contains(file?.read(count: 4) ?? [])
         else { return }
@@ -154,7 +154,7 @@ package final class FolderComparison {
 
     // MARK: Deletions
 
-    /// Applies a task's deletion; returns the paths that stay, a folder implying its content.
+    /// Applies a task's deletion; returns the topmost paths that were not removed.
     private func remove(_ path: TreePath, in parent: OutputFolder)
         throws(FileTreeError) -> [TreePath]
     {
@@ -190,7 +190,7 @@ package final class FolderComparison {
 
     /// Whether a path is in a `.git` that was not downloaded, which must stay whole.
     ///
-    /// A downloaded `.git` must lose its stale refs.
+    /// In a downloaded `.git`, deletions apply, to remove stale refs.
     private func liesInUncopiedRepository(_ path: TreePath) -> Bool {
         sequence(first: path) { $0.isRoot ? nil : $0.parent }.contains {
             $0.name == LocalOnlyFolder.gitName && !written.contains($0.stableHash)

@@ -2,8 +2,8 @@ import Glibc
 
 /// The mode and owner that a task's file would have if the program had run locally.
 ///
-/// Tasks run with umask 022. A default mode under that umask is derived again from the local umask,
-/// or from the overwritten file. Any other mode was the program's choice.
+/// Tasks run with umask 022. A file with the default mode gets the local umask's default, or the
+/// mode of the file it overwrites. Any other mode is kept.
 struct LocalAccess {
     private let mode: mode_t
     private var owner: FileOwner?

@@ -1,10 +1,11 @@
 import Glibc
 import Model
 
-/// A link that no task made; a merge follows it within `LinkBounds` unless it was sent as a link.
+/// A user's own symlink; a merge follows it within `LinkBounds` unless it was sent as a link.
 ///
-/// A task's link is never followed: it could redirect a download to any of the user's files. A mark
-/// in its mtime identifies it, and survives a rename, a copy and loss of the download ledger.
+/// Links made by tasks are never followed: they could redirect a download to any of the user's
+/// files. They are marked in their mtime, which survives a rename, a copy and loss of the download
+/// ledger.
 struct LocalLink {
     /// The place to which a link leads.
     struct End {
@@ -36,7 +37,7 @@ struct LocalLink {
     /// The sub-millisecond mtime that marks a task's link, in ns; a multiple of NTFS's step.
     private static let mark: Int64 = 794_600
 
-    /// `nil` unless the entry is a link that no task made.
+    /// `nil` unless the entry is a symlink of the user's.
     init?(
         named name: [UInt8], in folder: OutputFolder, _ status: FileStatus, _ origins: FileOrigins
     ) {

@@ -2,7 +2,7 @@ import Glibc
 
 /// Backdates a task's files, so that `make` still notices local edits that the task lacked.
 struct LocalTimes {
-    /// Later mtimes are compressed into the millisecond that starts at this time.
+    /// The start of the millisecond into which all later mtimes are compressed.
     private let squeezeStart: Int64?
     private let now: Int64
 
@@ -19,7 +19,7 @@ struct LocalTimes {
         now = FileClock.nanoseconds(time)
     }
 
-    /// Caps the entry's mtime at now, and a file's at just before the local edit.
+    /// Caps the mtime at now and, for a file, at just before the local edit.
     ///
     /// - Returns: Whether a file was backdated because of the edit.
     func adjust(_ entry: inout TreeEntry) -> Bool {
@@ -27,7 +27,7 @@ struct LocalTimes {
         entry.modifiedNanoseconds = min(entry.modifiedNanoseconds, now)
         guard entry.kind == .file, let squeezeStart, entry.modifiedNanoseconds > squeezeStart
         else { return false }
-        // This keeps the order of files that were written 67 ms apart, over 18 hours.
+        // Scale 67 ms to 1 ns, which keeps the order of files over 18 hours.
         let offset = (entry.modifiedNanoseconds >> 26) - (squeezeStart >> 26)
         entry.modifiedNanoseconds = squeezeStart + min(offset, Self.millisecond - 1)
         return true

@@ -24,7 +24,7 @@ package struct MergeOptions {
     package var comparison: FolderComparison?
     /// The task or chunk that wrote the tree; it may overwrite its own earlier downloads.
     package var author = ""
-    /// The array or task, if this tree is one of several; carried files then lose conflicts.
+    /// The array or task, if it has several trees; `OutputMarks.carried` files then lose.
     package var group: String?
     /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
     package var namedPaths: [TreePath] = []

@@ -4,8 +4,7 @@ import Model
 
 /// Writes a tree into a folder that holds a user's files, and loses none of them.
 ///
-/// A file is written under a temporary name. Conflicts are checked only once it is complete, so an
-/// edit during a long download is noticed.
+/// Files get temporary names, and conflicts are checked last, to notice edits during a download.
 final class MergeWriter {
     private let options: MergeOptions
     private var destination: MergeDestination
@@ -16,7 +15,6 @@ final class MergeWriter {
     private var current: IncomingEntry?
     /// Fingerprints of written files; links and `NAME.task` can map two entries to one path.
     private var written: Set<UInt64> = []
-    /// The links that were written.
     private var links: [(path: String, target: [UInt8])] = []
     private lazy var unchanged = options.marks.unchangedWithFolders
     private var beside: BesideNames
@@ -96,7 +94,6 @@ final class MergeWriter {
 
     // MARK: What may be replaced
 
-    /// Whether the task's version may replace a local file or link.
     private func mayReplace(_ local: FileStatus) -> Bool {
         guard !written.contains(local.fingerprint) else { return false }
         return isSuperseded(local) || isOld(local) && cache?.recorded?.status ?? local == local
@@ -108,7 +105,7 @@ final class MergeWriter {
             || options.origins.wasDownloaded(local, by: Self.uploadAuthor)
     }
 
-    /// Whether a local file came from this author earlier, or was carried by another chunk.
+    /// Whether this task or chunk wrote a local file, or another chunk passed it through.
     private func isFromThisRun(_ local: FileStatus) -> Bool {
         isEarlierVersion(local)
             || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
@@ -370,7 +367,7 @@ final class MergeWriter {
         let isUnsent = !isEarlier && !origins.wasSent(local) && !isFromThisRun(local)
         let isUnsentJournal =
             isUnsent && set != nil && new.entry.path.holdsRows(sizeBytes: local.sizeBytes)
-        // The task only read the database, and lacked the rows in the local journal.
+        // The task's journal is empty, so keep the local one, whose rows it never saw.
         if isUnsentJournal, !new.entry.path.holdsRows(sizeBytes: new.sizeBytes) {
             return try placeBeside(incoming, .unsentJournal)
         }

@@ -40,7 +40,7 @@ struct PartialFile {
         fchmod(file.number, mode | 0o600)
     }
 
-    /// Removes the partial file of a target that was downloaded into another file.
+    /// Removes a target's partial file after a download that did not use it.
     static func discard(for target: [UInt8], in folder: Descriptor, like whole: Descriptor) {
         let name = FileName(Self.name(for: target))
         if let held = lock(name, in: folder, like: whole) {

@@ -8,8 +8,8 @@ package struct ChangeSurvey: Sendable {
     package private(set) var entryCount: UInt64 = 0
     /// The files that alone exceed the options' total size limit, in order.
     package private(set) var oversized: [TreePath] = []
-    /// Inputs that the task renamed or gave a new mode, whose content the overlay's upper folder
-    /// lacks; in order, and found only if that folder is walked on its own.
+    /// Renamed or chmod-ed inputs whose content is not in the overlay's upper folder, in order;
+    /// found only if that folder is walked alone.
     package private(set) var borrowed: [TreePath] = []
 
     /// The unit of `st_blocks`.

@@ -49,7 +49,7 @@ package struct DeletedInputs {
         }
     }
 
-    /// Compares only subfolders that are in `upper`; all if it is `nil` (a renamed folder).
+    /// Recurses only into subfolders in `upper`, or into all if it is `nil` (renamed).
     private mutating func compare(
         _ folder: Descriptor, at path: TreePath, with inputs: Descriptor, upper: Descriptor?
     ) throws(FileTreeError) {

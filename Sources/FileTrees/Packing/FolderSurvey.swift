@@ -74,7 +74,7 @@ package struct FolderSurvey: Sendable {
         var parent = try OutputFolder.destination(top).file
         for name in path.names {
             guard let kind = parent.status(of: FileName(name))?.kind else {
-                // Otherwise the checkpoint would seem quiet while this folder is being replaced.
+                // Count the parent's change, or a folder being replaced would seem quiet.
                 if isOneOfSeveral, let status = parent.status { noteChange(of: path, status) }
                 return nil
             }

@@ -61,7 +61,7 @@ struct LinkAudit {
             }
             path = path.appending(name)
             guard paths.contains(path.stableHash) else { return false }
-            // A link on the way is audited on its own.
+            // Stop at an intermediate link, which is checked separately.
             if linkPaths.contains(path.stableHash) { return true }
         }
         return true

@@ -27,7 +27,7 @@ final class OverlayChanges {
         ]
     }
 
-    /// The upper folder to list instead of the merged one just visited, if that suffices.
+    /// The upper folder, if listing it can replace listing the merged folder at `path`.
     func listing(of path: TreePath) -> Descriptor? {
         levels.last.flatMap { $0.path == path && $0.isInPlace ? $0.upper : nil }
     }

@@ -69,9 +69,8 @@ package enum PackDecision: Comparable, Sendable {
 package struct PackOptions {
     /// Whether a task controls the source, which is then not followed if it is a link.
     ///
-    /// If so, a file that changes while it is read is packed as read. If not, that is an error
-    /// unless the file was only appended to, and downloads' temporary files and `.magpie/replaced`
-    /// are left out.
+    /// If set, a file that changes during the read is packed as read. Otherwise any change but an
+    /// append is an error, and downloads' temporary files and `.magpie/replaced` are left out.
     package var isUntrusted = false
     /// Which entries are packed.
     package var selection = PackSelection.all
@@ -97,7 +96,7 @@ package struct PackOptions {
     package var folderNanoseconds: Int64?
     /// Whether the result lists `looseLinks`.
     package var auditsLinks = false
-    /// The absolute paths that lead to the top of the tree where it is unpacked.
+    /// The absolute paths at which the tree's root will be unpacked.
     package var rootPaths: [String] = []
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }

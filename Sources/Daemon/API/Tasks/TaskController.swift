@@ -13,9 +13,9 @@ struct TaskController: Sendable {
 
     /// The longest that one request may wait for a task.
     static let waitMax: Duration = .seconds(60)
-    /// How long the end of a task without files is held back while its log is copied.
+    /// How long to delay reporting a task's end while its log, its only output, is copied.
     private static let logCopyWaitMax: Duration = .seconds(2)
-    /// How often the lock is asked to close a member, a second apart.
+    /// How many times the lock is asked to close an array member, a second apart.
     private static let memberCancelRoundsMax = 10
     /// How many IDs one frame of a bulk cancel has.
     private static let canceledAtOnceMax = 1_024
@@ -185,7 +185,7 @@ struct TaskController: Sendable {
 
     /// Returns once the lock has closed a waiting member, so that it can never start.
     private func cancel(_ member: ArrayMember, audit: AuditEntry?) async throws {
-        // The lock does not answer while a node holds the chunk, and that node may give it back.
+        // Retry: the lock does not reply while a node holds the chunk, which it may release.
         for round in 0..<Self.memberCancelRoundsMax {
             try await driver.ask(.cancelMember(member.chunk), audit: round == 0 ? audit : nil)
             let chunk = try await driver.chunk(member.chunk, waitAtMost: .seconds(1)) {
@@ -251,7 +251,7 @@ struct TaskController: Sendable {
 }
 
 extension TaskSubject {
-    /// The record whose wait to report: a member's chunk if it has a row, else its array.
+    /// The ID to explain a wait by: a member's chunk if it has a row, else its array.
     fileprivate func waiter(in node: Node) -> TaskID {
         switch self {
         case .task(let id), .array(let id): return id

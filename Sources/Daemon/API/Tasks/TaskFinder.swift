@@ -72,7 +72,7 @@ struct TaskFinder: Sendable {
         return id
     }
 
-    /// The task whose container a request goes to: for a member its chunk, for a rank its record.
+    /// The ID of a request's container: an array member's chunk, or a rank's own record.
     func container(of context: APIContext, for use: TaskSubject.ContainerUse) async throws -> TaskID
     {
         let subject = try await subject(of: context)

@@ -68,7 +68,7 @@ struct TaskRetry: Sendable {
         notices.append("it starts when task \(task.id) has ended or was canceled")
     }
 
-    /// Has the retry start from the newest checkpoints of the original, or with `isFresh` from none.
+    /// Resumes the retry from the original's newest checkpoints, unless `isFresh`.
     ///
     /// `results` are those of an array's chunks.
     mutating func resume(_ task: TaskStatus, _ results: ChunkResults, isFresh: Bool) {

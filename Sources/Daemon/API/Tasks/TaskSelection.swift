@@ -59,7 +59,6 @@ struct TaskSelection: Hashable, Sendable {
     /// Whether requests with the same selection may share one page.
     var isShared: Bool { allowsStale && window.limit ?? .max <= TaskSelection.sharedCountMax }
 
-    /// Finds the tasks.
     func page(in table: TableSnapshot) -> Page {
         let matches = search.matches(in: table)
         let earlier = before.map { id in matches.prefix { $0.id < id } } ?? matches[...]
@@ -82,7 +81,7 @@ struct TaskSelection: Hashable, Sendable {
         return page
     }
 
-    /// The states of the tasks that are wanted: all, unless some are named.
+    /// The requested task states; all by default.
     private static func states(in parameters: Parameters) throws -> Set<TaskState> {
         let wanted = try parameters.getAll("state").map { text in
             guard let state = TaskState(rawValue: text) else {

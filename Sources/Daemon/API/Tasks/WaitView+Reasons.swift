@@ -3,7 +3,6 @@ import ControlAPI
 import Model
 
 extension WaitView {
-    /// What the API shows of a wait.
     init(_ wait: WaitReason) {
         self.init(
             kind: wait.kind.rawValue, reason: wait.reason, remedy: wait.remedy,
