@@ -127,7 +127,7 @@ package struct Dispatcher: Sendable {
         _ context: ScheduleContext, using random: inout SeededGenerator
     ) -> Bool {
         let verdict = schedules.verdict(of: record, table, context)
-        // An outage can end clock agreement; only a step of the schedule waits for its return.
+        // If an outage ended clock agreement, queue a step so that the schedule waits for it.
         if verdict.obstacle != nil, schedules.obstacle(to: record) == nil {
             schedules.changed(record.id, table)
         }
@@ -159,7 +159,7 @@ package struct Dispatcher: Sendable {
 
     // MARK: From the lock to a container
 
-    /// The lock granted a claim; `isCurrent` says that the node takes work under this session.
+    /// The lock granted a claim; `isCurrent` if this node still takes work under `session`.
     package mutating func granted(
         _ claim: ContainerID, _ session: SessionID, _ count: AttemptCount, isCurrent: Bool,
         _ table: TaskTable, _ membership: Membership, _ supervisor: ContainerSupervisor,

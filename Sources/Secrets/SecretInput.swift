@@ -81,7 +81,7 @@ package enum SecretInput {
         return inputLine()
     }
 
-    /// One line of standard input; `nil` when it is too long, or no text.
+    /// One line of standard input; `nil` if it is too long, or is not text.
     private static func inputLine() -> TextFile? {
         var bytes: [UInt8] = []
         while bytes.last != 0x0A, let byte = UInt8(exactly: getchar()) {

@@ -18,7 +18,7 @@ package struct TextLineReader: Sendable {
     private let needsMark: Bool
     private let lineSizeBytesMax: Int
     private var encoding: Encoding?
-    /// The beginning of a character whose rest is in the next block.
+    /// The first bytes of a character that continues in the next block.
     private var undecoded: [UInt8] = []
     private var line: [UInt8] = []
     private var number = 1

@@ -17,7 +17,7 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// The most that is read at once, and that may wait to be written before reading stops.
     package static let bufferSizeBytesMax = 256 << 10
 
-    /// No timeout for idle or stalled connections; keep-alive detects a dead peer when idle.
+    /// Disables timeouts for idle or stalled connections; keep-alive detects dead peers.
     private static let tcpOptions: [(name: Int32, value: Int)] = [
         (TCP_NODELAY, 1), (TCP_USER_TIMEOUT, 0), (TCP_KEEPIDLE, 30), (TCP_KEEPINTVL, 10),
         (TCP_KEEPCNT, 3),
@@ -32,7 +32,7 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// Whether the channel is a socket, and so has socket options.
     private let isSocket: Bool
 
-    /// Makes an end without a partner; a stream inside another connection is no socket.
+    /// Makes an end without a partner; `isSocket` is false for a stream inside a connection.
     package init(isSocket: Bool = true) { self.isSocket = isSocket }
 
     /// Begins to pass bytes both ways, after sending `greeting` on this connection.

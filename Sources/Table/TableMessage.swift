@@ -119,7 +119,7 @@ extension TableMessage: WireCodable {
         }
     }
 
-    /// The beginning of a push; its deltas follow.
+    /// The header of a push; its deltas follow.
     static func pushHead(_ ack: UInt64, _ reach: PushReach) -> [UInt8] {
         var writer = ByteWriter()
         writer.byte(pushTag)
@@ -128,7 +128,7 @@ extension TableMessage: WireCodable {
         return writer.bytes
     }
 
-    /// The beginning of an answer; its deltas follow.
+    /// The header of a `records` message; its deltas follow.
     static func recordsHead(voids: [VoidDots], isMore: Bool) -> [UInt8] {
         var writer = ByteWriter()
         writer.byte(6)

@@ -80,11 +80,11 @@ package enum TableEffect: Sendable {
 
 /// Why a task is collected although its results are unfetched.
 package enum ResultLapse: Sendable {
-    /// Its retention is over.
+    /// The task's retention is over.
     case expired
-    /// Its schedule has too many newer runs.
+    /// The task's schedule has too many newer runs.
     case newerRuns
-    /// The table or the lock has no room for it.
+    /// The table or the lock is full.
     case fullHistory
 }
 

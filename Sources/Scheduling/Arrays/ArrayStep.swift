@@ -16,7 +16,7 @@ struct ArrayContext {
     /// Whether the table and the lock have room for more closes.
     let mayClose: Bool
     let isLeaseHeld: Bool
-    /// Whether every node's release can read `FinalCancels`.
+    /// Whether all nodes are new enough to read `FinalCancels`.
     let namesCancels: Bool
 
     /// When to resume long work, so that other events run in between.

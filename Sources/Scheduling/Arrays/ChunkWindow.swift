@@ -135,7 +135,7 @@ struct ChunkWindow: Sendable {
         if now - newer.time >= Self.markInterval { marks = (newer, mark) }
     }
 
-    /// How long a chunk has been claimable; 0 if new, or all idle nodes would ask for it at once.
+    /// How long a chunk has been claimable; 0 if it is new, so that idle nodes do not all race.
     private func waited(_ number: Int, _ isPrompt: Bool, at now: Instant) -> Duration {
         let mark = marks.flatMap { [$0.older, $0.newer].first { number < $0.end } }
         return max(mark.map { now - $0.time } ?? .zero, isPrompt ? Self.markInterval : .zero)

@@ -20,7 +20,7 @@ package struct TaskArrays: Sendable {
     ///
     /// Enough for nodes to pick different chunks. A later task queues only behind these offers.
     private static let offersPerNode = 8
-    /// How many chunks all arrays offer together, beside the first of each.
+    /// The most chunks that all arrays offer together, not counting each array's first.
     static let offersMax = 2_048
     /// At this many uncollected closed rows, no new chunk is offered; at twice as many, stopping
     /// chunks pauses too.
@@ -241,7 +241,7 @@ package struct TaskArrays: Sendable {
         record.spec.chunk.flatMap { tracked[$0.array]?.isCanceled } ?? false
     }
 
-    /// The closing outcome of a task that can never start; an array's lists its final cancels.
+    /// The outcome for closing a task that can never start; for an array, adds `FinalCancels`.
     func close(of task: TaskID, as outcome: TaskOutcome, _ features: FeatureGate) -> TaskOutcome {
         guard features.isOpen(.release4), let array = tracked[task] else { return outcome }
         return array.namingCancels(outcome)

@@ -191,7 +191,7 @@ package struct TrackedArray: Sendable {
         return (orphanedOutcome ?? outcome)?.reason.message ?? "the array was stopped"
     }
 
-    /// Adds the cancels of members that were never reached to a close, so its counts are final.
+    /// Adds `FinalCancels` to the array's outcome, so that its member counts are final.
     func namingCancels(_ close: TaskOutcome) -> TaskOutcome {
         let cancels = progress.cancels(from: close.isOfUnrunnableArray ? 0 : progress.gateEnd)
         guard cancels.start < progress.spec.chunkCount else { return close }
@@ -235,9 +235,9 @@ package struct TrackedArray: Sendable {
         return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: OutcomeReason(reason))
     }
 
-    /// Looks for the cause when only stopped chunks show a stop; returns whether to close.
+    /// Looks for the reason why another node stopped chunks; returns whether to close the array.
     ///
-    /// Another node may have found a parent collected, although this node saw the parent end. The
+    /// That node may have found a parent collected, although this node saw the parent end. The
     /// array must then fail, and not be closed as canceled while that update is in transit.
     private mutating func findCause(
         _ context: ArrayContext, _ table: TaskTable, into step: inout ArrayStep

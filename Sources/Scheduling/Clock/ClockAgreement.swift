@@ -11,7 +11,7 @@ package enum ClockUser: CaseIterable, Sendable {
 
 /// Tells components when a time of day has come by this node's clock and by most of its peers'.
 ///
-/// Each user has one alarm. Peers are polled only while an alarm is set.
+/// Each component has one alarm. Peers are polled only while an alarm is set.
 package struct ClockAgreement: Sendable {
     /// The time between polls while the clocks agree: two in a row may be lost.
     static let pollInterval: Duration = .seconds(18)
@@ -45,7 +45,7 @@ package struct ClockAgreement: Sendable {
 
     // MARK: Events
 
-    /// Replaces a user's alarm, or removes it.
+    /// Sets or removes a component's alarm.
     package mutating func setAlarm(_ time: WallTime?, for user: ClockUser, at now: Instant) {
         guard alarms[user] != time else { return }
         alarms[user] = time
@@ -79,7 +79,7 @@ package struct ClockAgreement: Sendable {
         }
     }
 
-    /// Polls and warns as needed; `takeRungAlarm` then names the users to call.
+    /// Polls peers and warns of clock skew as needed; call `takeRungAlarm` afterwards.
     package mutating func step(_ panel: ClockPanel, own: WallTime, at now: Instant) -> [Action] {
         if panel != readings.panel { retryWait = Self.retryMin }
         readings.use(panel, at: now)
@@ -104,7 +104,7 @@ package struct ClockAgreement: Sendable {
         return actions
     }
 
-    /// Removes a user's alarm if it is due, and returns the time that most clocks have passed.
+    /// Removes a component's alarm if it is due, and returns the time that most clocks have passed.
     package mutating func takeRungAlarm(of user: ClockUser, own: WallTime, at now: Instant)
         -> WallTime?
     {

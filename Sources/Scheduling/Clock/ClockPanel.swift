@@ -5,7 +5,7 @@ package struct ClockPanel: Equatable, Sendable {
     /// How many peers a node asks, however large the cluster is.
     static let peersMax = 6
 
-    /// The reachable peers that follow the node in the ring of IDs, so that all are asked equally often.
+    /// The next reachable peers in the ring of IDs, so that all nodes are polled equally often.
     let peers: [NodeID]
     /// How many voters of the lock are unreachable; they count as not agreeing.
     ///

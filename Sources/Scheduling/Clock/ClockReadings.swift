@@ -42,7 +42,7 @@ package struct ClockReadings: Sendable {
         readings.append((peer, WallClock(time, at: now), asked, now))
     }
 
-    /// Compares this node's clock with the readings, or with those that were asked for since `start`.
+    /// Compares this node's clock with the peers', ignoring readings requested before `start`.
     func verdict(on own: WallTime, at now: Instant, askedSince start: Instant? = nil) -> Verdict {
         guard let panel, panel.hasQuorum, now - panelChosen <= ClockReadings.lifetime else {
             return .unknown

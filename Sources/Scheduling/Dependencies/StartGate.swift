@@ -104,7 +104,7 @@ package struct StartGate: Sendable {
         }
     }
 
-    /// Queues the close of an ended task's rank; the node that ended the task does not wait.
+    /// Queues the close of an ended task's rank; with `isFirst`, it is due at once.
     package mutating func close(rank: TaskID, isFirst: Bool, _ ring: CandidateRing, at now: Instant)
     {
         let wait = min(StartGate.closeWait * (2 + ring.place(for: rank)), StartGate.closeWaitMax)

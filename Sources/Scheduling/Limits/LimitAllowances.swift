@@ -53,7 +53,7 @@ package struct LimitAllowances: Sendable {
         used[submitter, default: HolderIndex.Usage()].add(resources)
     }
 
-    /// Counts one task less; what was added must be subtracted once.
+    /// Undoes one `add`; call it exactly once for each.
     mutating func subtract(_ resources: Resources, from submitter: String) {
         invariant(used[submitter] != nil, "\(submitter) frees resources that were never counted")
         used[submitter]?.subtract(resources)

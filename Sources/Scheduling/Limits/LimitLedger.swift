@@ -84,7 +84,7 @@ package struct LimitLedger: Sendable {
         return [.timer(.limits(task), due: end)]
     }
 
-    /// The lock has denied a task because of a claim with this token, whose row may be on its way.
+    /// Counts a task as held after a lock denial, until the holder's row arrives.
     package mutating func denied(_ record: TaskRecord, heldAs token: FencingToken, at now: Instant)
         -> [Action]
     {

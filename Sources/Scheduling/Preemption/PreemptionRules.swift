@@ -96,7 +96,7 @@ struct PreemptionRules {
         }
     }
 
-    /// The containers of `key`'s priority whose submitters have a larger share than `key`'s.
+    /// The containers of `key`'s priority whose submitters have a larger share than its submitter.
     func rivals(of key: QueueKey) -> [Victim] {
         let share = holders.shares.share(of: key.submitter)
         return running.filter {
@@ -105,7 +105,7 @@ struct PreemptionRules {
         }
     }
 
-    /// The most that a task with `key` could free without preempting by share; `nil` if nothing.
+    /// The most that a task with `key` could preempt, other than by share; `nil` if nothing.
     func freeable(for key: QueueKey) -> Resources? {
         let lower = running.filter {
             $0.key.priority < key.priority || borrowers[$0.id.task]?.key == key

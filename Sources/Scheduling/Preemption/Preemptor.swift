@@ -102,7 +102,7 @@ struct Preemptor: Sendable {
         return nextDeadline == nil
     }
 
-    /// Finds a preemptor to claim; none below `priorityMin`, since a task of that priority fits.
+    /// Finds a task worth preempting for; `priorityMin` is the top priority that already fits.
     mutating func look(
         _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, hold: RankPlan.Hold?,
         _ arrays: TaskArrays, _ failures: QuickFailures, _ membership: Membership, at now: Instant
@@ -113,7 +113,7 @@ struct Preemptor: Sendable {
             .map { (line: $0, key: $1, share: shares.share(of: $1.submitter)) }
             .sorted { ($1.key.priority, $0.share, $0.line) < ($0.key.priority, $1.share, $1.line) }
         for (line, key, share) in lines.prefix(Preemptor.linesMax) {
-            // Tasks ranked behind the task that room is kept for may not take freed room.
+            // Tasks that rank below the kept room's task may not preempt.
             let kept = rules.stealer.keptRoom.flatMap {
                 $0.isOutranked(byPriority: key.priority, share: share, shares) ? nil : $0
             }
@@ -181,7 +181,7 @@ struct Preemptor: Sendable {
 
     /// The submitter's oldest top-priority task, if it has this key and may preempt by share.
     ///
-    /// All nodes then ask for the same task, and the lock lets only one of them act on the shares.
+    /// All nodes pick the same task, so the lock lets only one of them preempt for it.
     private mutating func byShare(
         _ key: QueueKey, _ rules: PreemptionRules, _ arrays: TaskArrays, at now: Instant
     ) -> StealQueue.Candidate? {
@@ -213,7 +213,7 @@ struct Preemptor: Sendable {
         return oldest
     }
 
-    /// The first of these tasks that needs victims here, has enough, and has no room on a peer.
+    /// The first request that needs preemption here, has enough victims, and fits on no peer.
     private mutating func first(
         of requests: [Request], _ rules: PreemptionRules, _ arrays: TaskArrays,
         _ membership: Membership, at now: Instant

@@ -30,11 +30,11 @@ struct Contention: Sendable {
             policy.rule.longestWait + policy.rule.shortestWait(lag: policy.lag(at: ring.count - 1))
     }
 
-    /// Whether the node at `place` may claim a preferred task before its steal delay is over.
+    /// Whether the node at ring position `place` may claim a task before its steal delay is over.
     ///
-    /// More places may do so the longer the task has `waited`, and fewer with more `rivals` or a
-    /// larger `earlyFraction` of tasks claimed early. A node that `displacesLarger` tasks lets the
-    /// first rank go first, since leftover room there may be enough.
+    /// More nodes may do so the longer the task has `waited`, and fewer with more `rivals` or a
+    /// larger `earlyFraction`. With `displacesLarger`, a node first waits for the first-rank nodes,
+    /// whose leftover room may be enough.
     func admits(place: Int, waited: Duration, earlyFraction: Double, displacesLarger: Bool) -> Bool
     {
         guard place >= firstRankCount, span > .zero else { return true }
@@ -43,9 +43,9 @@ struct Contention: Sendable {
         return Double(place) * rivals * earlyFraction < allowed
     }
 
-    /// A guess at what unseen claims add to `share`, so that nodes break near-ties differently.
+    /// A random guess at what unseen claims add to `share`, so nodes break near-ties differently.
     ///
-    /// At most the share itself: a submitter who holds nothing comes first everywhere.
+    /// It is at most `share`, so a submitter who holds nothing comes first on every node.
     func unseenShare(
         beside share: Double, next candidate: StealQueue.Candidate, of capacity: Resources
     ) -> Double {

@@ -125,7 +125,7 @@ struct LineOrder: Sendable {
         kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
-    /// The aged priority at which queue `key` precedes `next`, fitting or not; else `nil`.
+    /// The aged priority of queue `key` if it precedes `next`, even if it does not fit; else `nil`.
     func level(of key: QueueKey, waitingSince since: Instant, before next: Entry) -> Int? {
         let top = topPriority
         let lineAge = shares.ageing.age(

@@ -57,7 +57,7 @@ struct QueueLines: Sendable {
         guard let key = keyOfTask[task], !key.isExempt, allowances[key.submitter] != nil,
             let candidate = self[task]
         else { return }
-        // Hidden for the rest of the pass, or `scanWindow` would count it again.
+        // Hide the task until the pass ends, or `scanWindow` would count it again.
         withLine(of: task) { $0.postpone(task, until: candidate.notBefore + .nanoseconds(1)) }
         guard !allowances.mutation.isOn(.limitsIgnoreOwnBatch) else { return }
         allowances.add(candidate.resources, to: key.submitter)

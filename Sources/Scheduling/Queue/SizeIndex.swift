@@ -2,7 +2,7 @@ import Model
 
 /// The smallest requests in a group of tasks: if none of them fits, no task of the group does.
 ///
-/// A single minimum is too weak: that of a GPU task and a licence task needs neither resource.
+/// One minimum per resource is too weak: for a GPU task and a licence task, both are zero.
 struct SizeFloor: Equatable, Sendable {
     private var sizes: [Resources] = []
 

@@ -68,10 +68,9 @@ struct StealQueue: Sendable {
     static let windowCount = 256
     /// How many entries of `order` form a block, which is skipped whole if none can fit.
     static let blockCount = 32
-    /// How much younger a task may be and still go first, per rank that this node is better for it.
+    /// The age penalty of a task for each rank that this node is behind its first candidate.
     ///
-    /// Without a bound, a task whose first candidates are gone, or never have room, waits until
-    /// there is no younger task at all.
+    /// If rank always outweighed age, a task whose first candidates are gone or full would starve.
     static let rankAge: Duration = .seconds(1)
     /// Stale backoff timers are purged only above this count.
     static let backoffsSlack = 4_096
@@ -215,7 +214,7 @@ struct StealQueue: Sendable {
         Array(order.lazy.filter { !$0.isRemoved && !$0.isPlanned }.prefix(count))
     }
 
-    /// Of each size, the oldest candidate that has waited since `cutoff` or longer.
+    /// For each task size, the oldest candidate that has waited since `cutoff` or longer.
     ///
     /// Skips postponed and held tasks. `placesMax` and `sizesMax` are divided by `parts`, the
     /// number of queues that share them.

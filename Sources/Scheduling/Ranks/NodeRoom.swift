@@ -54,8 +54,8 @@ struct NodeRoom {
     ) -> RoomForecast? {
         let (others, victims) = (held.filter { $0.listedID != task.id }, victims(of: precedence))
         let isShort = !hasRoom && favored == nil && fits(demand, without: victims.keys)
-        // The node's tasks use more than they reserve, so any of them may be in the way. If it has
-        // no such tasks, something outside the cluster is.
+        // The table shows room that the node lacks, so any task there may exceed its reservation.
+        // If all of them are victims, the cause is outside the cluster.
         if isShort, others.count == victims.count { return nil }
         return RoomForecast(
             for: demand, among: others, behind: hasRoom ? nil : favored,

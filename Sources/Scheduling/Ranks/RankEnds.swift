@@ -38,9 +38,9 @@ struct RankEnds {
     /// Whether the ranks that still run must stop.
     var isBroken: Bool { loss != nil || stopped != nil || isFailing || !failures.isEmpty }
 
-    /// The earliest failure, if it came before rank 0's own.
+    /// The earliest failure of another rank, if it came before rank 0's at `own`.
     ///
-    /// Ordered by the nodes' clocks: a failure's report arrives later than its broken connection.
+    /// Uses the nodes' clocks, since a rank's failure breaks connections before its report arrives.
     func failure(before own: WallTime? = nil) -> RankVerdict? {
         let late = WallTime(milliseconds: .max)
         guard let first = failures.min(by: { $0.time ?? late < $1.time ?? late }),
@@ -62,7 +62,7 @@ struct RankEnds {
         }
         guard zero.endCause != .timedOut, zero.endCause != .displaced else { return .own }
         if let failure = failure(before: hasFailed ? zero.ended : nil) { return failure }
-        // Ranks were stopped for a loss, and the lost node has reported a success since.
+        // The ranks were stopped because a node seemed lost, but it later reported success.
         let isCutShort =
             zero.endCause == .ranksEnded
             || stopped != nil && zero.endCause == nil && !hasFailed

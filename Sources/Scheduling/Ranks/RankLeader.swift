@@ -7,7 +7,7 @@ import Table
 ///
 /// All durable state is in the table, so a restarted daemon continues from there.
 struct RankLeader: Sendable {
-    /// How long a gathering may lack room in the plan; a competing task may release its claims.
+    /// How long rank 0 keeps gathering without enough room, in case a rival releases its claims.
     static let patience: Duration = .milliseconds(500)
     /// How long the other nodes have to claim their ranks, beside their delay for missing data.
     static let claimTime: Duration = .seconds(4)

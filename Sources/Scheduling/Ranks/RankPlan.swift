@@ -53,7 +53,7 @@ package struct RankPlan: Sendable {
         var stage: Stage
         let precedence: RankPrecedence
 
-        /// Whether a task comes before the one that the room is for.
+        /// Whether `record` outranks the task that the room is kept for.
         func yields(to record: TaskRecord, since: Instant) -> Bool {
             stage != .gathering
                 && precedence.follows(record, since: since, countsAgeing: stage == .ready)

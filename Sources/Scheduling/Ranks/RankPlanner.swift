@@ -223,7 +223,7 @@ struct RankPlanner {
             return beside
         }
         found.startDeadline = hold.room.startDeadline(of: waiter.task.spec)
-        // Once claiming has begun, the set-up time is being spent and is not required again.
+        // Set-up time is required only before the first rank is claimed.
         let setUp = waiter.nodes.isEmpty ? Backfill.setUpTime(onSeveralNodes: waiter.task) : .zero
         let isInTime = found.startDeadline.map { now + setUp <= $0 } == true
         return isInTime && found.victims.isEmpty ? found : nil
@@ -279,7 +279,7 @@ struct RankPlanner {
                 || !isOwn(index) && Eligibility.isConfirmed(spec, on: member.metadata))
     }
 
-    /// The single-node task whose room stays kept; a peer itself releases it for an earlier task.
+    /// The single-node task that keeps its room despite `waiter`; for peers, judged by priority.
     private func favored(before waiter: Waiter, on index: Int) -> TaskRecord? {
         guard !isOwn(index) else {
             return own.favored.flatMap {

@@ -93,7 +93,7 @@ struct RankPrecedence: Sendable {
         guard mayUseShare, line.submitter != key.submitter, wall - submitted >= timing.shareWait,
             let started = row?.started, wall - started >= timing.runTimeMin
         else { return nil }
-        // Each node frees at least the demand, and at least one victim.
+        // On each node, the victims' submitter loses the demand or one victim, whichever is more.
         let loss = demand + victim.spec.resources.left(after: demand)
         let (own, rest) = (0..<rankCount).reduce((held, theirs)) { sums, _ in
             (sums.0 + demand, sums.1.left(after: loss))
@@ -107,7 +107,7 @@ struct RankPrecedence: Sendable {
     {
         if line.priority > level { return true }
         guard line.submitter != key.submitter else { return since < instant(of: submitted) }
-        // Shares alone would starve this task: as nodes empty, each other share falls to zero.
+        // Shares alone would starve this task, since the others' shares fall as nodes empty.
         let isTheirTurn = theirs <= share && max(since, last) < keptSince ?? now
         return isTheirTurn || 2 * theirs < wideShare
     }

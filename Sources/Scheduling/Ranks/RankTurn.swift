@@ -11,7 +11,7 @@ struct RankTurn: Sendable {
     static let turnDelay: Duration = .milliseconds(100)
     /// The cap on the sum of `turnDelay` waits.
     static let delayMax: Duration = .seconds(1)
-    /// The pause after a plan for each unit of its cost, so that planning takes a small part of a core.
+    /// The pause after planning, per unit of `RankPlan.cost`; bounds the planner's CPU use.
     private static let pausePerCost: Duration = .microseconds(10)
     /// No room is kept during a longer backoff: the task may never be able to start.
     private static let backoffMax: Duration = .seconds(10)
@@ -87,7 +87,7 @@ struct RankTurn: Sendable {
         if newer.displacesKeptRoom { stealer.giveUpRoom() }
     }
 
-    /// The tasks that don't fit and precede the one that the plan keeps room for, if it keeps any.
+    /// The tasks that don't fit and outrank the plan's task with kept room; `nil` if none is kept.
     func passedTasks(
         _ stealer: inout Stealer, _ arrays: TaskArrays, _ table: TaskTable, lead: Duration,
         at now: Instant
@@ -132,7 +132,7 @@ struct RankTurn: Sendable {
         return offer.victims.isEmpty ? nil : offer.victims
     }
 
-    /// Limits are checked once, for all ranks; a task that is claimed counts against them already.
+    /// Whether limits allow all ranks together; a claimed task has already been counted.
     private static func isWithinLimits(_ task: TaskRecord, _ stealer: Stealer) -> Bool {
         task.state != .queued
             || stealer.queue.allowances[QueueKey(task.spec).submitter]?

@@ -90,7 +90,7 @@ private struct BulkCancel: Sendable {
     private var due: Instant
     private var nextRenewal: Instant
     private var canceled: [TaskID] = []
-    /// Tasks flagged last: a peer without a hold would fill their slots with queued tasks.
+    /// Non-queued tasks, flagged last: a peer without a hold would refill their slots.
     private var deferred: [TaskID] = []
     private var unstored: [TaskID] = []
     private var isRefused = false

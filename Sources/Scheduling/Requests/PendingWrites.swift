@@ -200,7 +200,7 @@ package struct PendingWrites: Sendable {
         let refusals = unstoredCancels.contains(task) ? refuseCancels(of: task) : []
         guard let pending = submissions[task] else { return refusals }
         guard let copies = pending.map(\.copies).max(), copies > 0 else {
-            // Not even the local disk has answered, and only its answer can decide.
+            // The local disk write is still pending; wait for its result.
             return refusals + [ackTimer(task, at: now)]
         }
         submissions[task] = nil

@@ -53,7 +53,7 @@ struct ClaimReturns: Sendable {
         return keepers.membership.members.contains { member in
             let (held, capacity) = (keepers.holders[member.id].resources, member.metadata.capacity)
             guard member.id != keepers.membership.id else {
-                // The claim is part of what this node holds.
+                // `held` already includes this claim.
                 return held.fits(within: capacity) && !stealer.isBlockedByOveruse(.zero)
             }
             return (held + record.spec.resources).fits(within: capacity)

@@ -13,7 +13,7 @@ package struct KeptRoom: Sendable {
     package var level: Int
     /// When a backfilled task must have ended.
     ///
-    /// It is never postponed, or each backfilled task would make time for the next.
+    /// It is never postponed, or a chain of backfilled tasks could extend it for ever.
     var backfillEnd = Instant.distantFuture
 
     /// When a task must start to have ended in time; `nil` if it has no timeout.

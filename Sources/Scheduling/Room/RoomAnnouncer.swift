@@ -2,10 +2,11 @@ import Gossip
 import Messaging
 import Model
 
-/// Gossips which task this node keeps room for, and which does not fit despite the table.
+/// Gossips which task this node keeps room for, and which task it can't fit although the table
+/// shows room.
 ///
-/// Each announcement goes to every node and is written to every disk, so announcements are
-/// rate-limited, more strictly in a larger cluster.
+/// Each announcement is written to every node's disk, so they are rate-limited, more strictly in a
+/// larger cluster.
 struct RoomAnnouncer: Sendable {
     private var hasAnnounced = false
     private var pauseEnd = Instant.zero

@@ -30,7 +30,7 @@ package struct RoomForecast {
     let timedWait: Duration
     /// How long other nodes may backfill their kept room while they wait for this node.
     ///
-    /// Timeouts count from the claim, or each backfilled task's start would make time for the next.
+    /// Timeouts count from the claim, or each backfilled task's set-up would extend this time.
     let lendingTime: Duration
     /// The longest grace period of the tasks that may have to be stopped.
     let victimGrace: Duration
@@ -75,7 +75,7 @@ package struct RoomForecast {
         }
         guard needed.fits(within: capacity) else { return nil }
         blockers.sort { $0.timeLeft > $1.timeLeft }
-        /// The tasks that must end, if the longest tasks that fit beside the demand stay.
+        /// The tasks that must end for `demand` to fit; those that end last stay if possible.
         func inTheWay(_ blockers: [Blocker]) -> ArraySlice<Blocker> {
             var taken = needed
             return blockers.drop {
@@ -97,6 +97,6 @@ package struct RoomForecast {
 }
 
 extension TaskSpec {
-    /// Whether the task is assumed to run for ever; ranks use `.always` for another reason.
+    /// Whether the task is assumed to run for ever; excludes ranks, which get `.always` internally.
     var isService: Bool { restart == .always && timeout == nil && !isPreemptible && ranks == nil }
 }

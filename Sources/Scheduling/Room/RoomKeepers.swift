@@ -63,7 +63,7 @@ package struct RoomKeepers {
         if field.isKeeper { return field.keepers.count { $0 < own } < wanted }
         let surelySooner = field.keepers.count { $0.forecast.limit != nil && $0 < own }
         guard surelySooner < passed.count else { return false }
-        // While no node keeps room, allow more: better nodes may have obstacles unknown here.
+        // With no keeper yet, ignore `countMax`: better nodes may have obstacles unknown here.
         var open = field.keepers.isEmpty ? passed.keeperCount : wanted - field.keepers.count
         for (member, place) in field.free where open > 0 {
             if let forecast = forecast(for: record, on: member),

@@ -5,7 +5,7 @@ import Table
 /// Starts and stops keeping room on this node, and sets how long backfill may use it.
 struct RoomPlanner: Sendable {
     private var nextCheck = Instant.zero
-    /// The wanted number of keepers, for the first check: others may have begun simultaneously.
+    /// The wanted number of keepers, kept for the first check: too many may have begun at once.
     private var wantedCount: Int?
 
     /// How often a node that keeps room checks that it still should.

@@ -29,7 +29,7 @@ package struct RoomReservation: Sendable {
         // `surest` and `soonest` are the same nodes if all tasks have a timeout, or none has.
         let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
         var soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
-        // A node that must first run a queued task looks sooner than it is.
+        // The estimate is too low for a node that must first run a queued task.
         if soonest.allSatisfy(\.forecast.untimedTasks.isEmpty),
             surest.allSatisfy({ $0.forecast.limit != nil })
         {
@@ -45,7 +45,7 @@ package struct RoomReservation: Sendable {
         var lendingMax: Duration?
         let limits = surest.compactMap { node, forecast in forecast.limit.map { ($0, node) } }
         if limits.count == count, let (limit, node) = limits.max(by: <) {
-            // No victim is stopped before all nodes are claimed.
+            // Victims are stopped only once all ranks are claimed, so add their grace period.
             let (grace, slowest) =
                 surest.map { ($0.forecast.victimGrace, $0.node) }.max(by: <) ?? (.zero, node)
             promise = (wall + limit + grace, grace > limit ? slowest : node)

@@ -41,8 +41,8 @@ struct RunCalendar: Equatable, Sendable {
 
     /// The first run from `sequence` on that later runs must wait for.
     ///
-    /// Earlier runs are closed, skipped or collected, or just started if overlap is allowed. A run
-    /// that has started is never skipped, so no later skip can cover the one returned.
+    /// It passes over runs that are closed, skipped or collected, and over started ones if overlap
+    /// is allowed. A started run is never skipped, so no later skip can cover the run returned.
     func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
         -> UInt64
     {

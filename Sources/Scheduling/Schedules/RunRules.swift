@@ -94,8 +94,8 @@ struct RunRules {
                 wasBlocked(since: dueTime) ? .overlap : missed > 0 ? .missed : .deadline
             return skip(cause, count: max(missed, 1), from: run)
         }
-        // Nodes with different time zone data disagree on where a repeated hour's runs go, and on
-        // the first run if each accepted the schedule itself.
+        // Check for overlap anyway: nodes with different time zone data may order a repeated hour's
+        // runs differently, and two nodes that accepted the schedule may differ on run 1.
         return waitForOverlap {
             $0.due == nil || $0.due?.isRepeat != due.isRepeat && $0.latestAttempt != nil
                 || $0.id != run.id && !$0.awaitsVerdict && !mutation.isOn(.startsOverlappingRuns)

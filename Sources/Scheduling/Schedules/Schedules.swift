@@ -30,7 +30,7 @@ package struct Schedules: Sendable {
     /// Whether this node has `FeatureLevel.schedules`.
     private let isEnabled: Bool
     private var tracked: [TaskID: TrackedSchedule] = [:]
-    /// Each open run's schedule; a node that was away may learn only of the run's collection.
+    /// Each open run's schedule, for when a run is collected before this node sees it close.
     private var openRuns: [TaskID: TaskID] = [:]
     private var zones = ZoneCache()
     private var ready = WorkQueue()
@@ -51,8 +51,9 @@ package struct Schedules: Sendable {
 
     // MARK: Events
 
-    /// Queues a schedule's step after a record changed or was granted: a released claim changes no
-    /// record, so nothing else would offer the run again.
+    /// Queues a schedule's step after a record changed or was granted.
+    ///
+    /// Grants count because a released claim changes no record, yet the run must be offered again.
     package mutating func changed(_ task: TaskID, _ table: TaskTable) {
         guard isEnabled, let record = table.record(task),
             record.spec.scheduleRole != nil
@@ -107,7 +108,7 @@ package struct Schedules: Sendable {
 
     /// Whether a granted claim may be used, and the outcome if it is only for closing the run.
     ///
-    /// A skip needs this claim, because only its count shows that no attempt went before. A close
+    /// Skipping needs a claim: only its attempt count proves that the run never started. A close
     /// without a claim would also end a run that has started and lost its node.
     func use(
         ofClaimOn record: TaskRecord?, _ count: AttemptCount, _ table: TaskTable,

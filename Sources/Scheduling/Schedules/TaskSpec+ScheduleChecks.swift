@@ -9,7 +9,7 @@ extension TaskSpec {
     static let schedulesMax = 1_024
     /// How many manual runs of one schedule may be open, if it allows overlap.
     static let manualRunsMax = 256
-    /// How many bytes a run's spec is longer than its schedule's at most.
+    /// The most bytes by which a run's spec is longer than its schedule's.
     private static let runSpecGrowthBytesMax = 32
 
     /// Throws unless this describes a schedule that can work.

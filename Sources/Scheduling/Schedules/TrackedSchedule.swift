@@ -93,8 +93,9 @@ struct TrackedSchedule: Sendable {
 
     /// Gives the next run a record once it is due.
     ///
-    /// A paused schedule writes nothing: one skip records all its runs when it is resumed. A removed
-    /// one writes its next run at once, because only the close of that run stops a stale node.
+    /// A paused schedule writes nothing: one skip records all its runs when it is resumed. A
+    /// removed one writes its next run at once: only closing that run keeps a stale node from
+    /// starting it.
     private mutating func write(
         _ run: PlannedRun, _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step
     ) {

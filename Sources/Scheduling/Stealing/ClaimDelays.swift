@@ -29,10 +29,9 @@ struct ClaimDelays {
     ) {
         switch denial {
         case .heldBy(let holder, let token, let retryAfter):
-            // The table shows the task as queued. Either it was just claimed, and a row will say
-            // so, or its release is on the way to the lock. A release changes no row, so only a
-            // retry offers the task again. But a task that waits for its node, such as the original
-            // of a duplicated node, may do so for days.
+            // The lock says held, the table says queued: either the claim's row or its release is
+            // in transit. A release changes no row, so retry soon. The exception is a task that
+            // waits for its node (such as the original of a duplicated node), which may take days.
             if let record, record.state == .queued, record.spec.onPartition != .wait {
                 let delay = min(retryAfter, closeDelay(of: task, stealer))
                 return stealer.denied(task, retryAfter: delay, at: now)
@@ -51,8 +50,8 @@ struct ClaimDelays {
         _ record: TaskRecord, onlyCloses: Bool, _ stealer: inout Stealer
     ) {
         let task = record.id
-        // This node's attempt that ended before a restart is closed at once: the lock gives the
-        // task to others as soon as the earlier lease is over.
+        // Close this node's own attempt from before a restart at once: the lock gives the task to
+        // others as soon as the old lease is over.
         let isOwnEnd = record.state.isTerminal && record.latestAttempt?.node == node
         if onlyCloses, !isOwnEnd {
             stealer.postpone(task, until: now + closeDelay(of: task, stealer))

@@ -23,7 +23,7 @@ struct FreeResources: Sendable {
     /// The backoffs since the node last created a container.
     private var backoffCount = 0
 
-    /// Added to unmeasured or outside load: one core of many would not outweigh the rank delay.
+    /// Added to any unmeasured or outside load, so that one busy core outweighs the rank delay.
     private static let loadStep = 0.25
 
     init(capacity: Resources) {
@@ -48,10 +48,9 @@ struct FreeResources: Sendable {
 
     /// Records a pressure report.
     ///
-    /// Programs allocate their memory some time after they start, and until then it looks
-    /// available. So the minimum of `memoryForTasks` counts: a new task is in none of the earlier
-    /// reports, and a task that uses less than it reserves frees the rest once it is in all of
-    /// them.
+    /// A new program's memory looks available until it is allocated, so the minimum of the recent
+    /// `memoryForTasks` is used. Memory that a task reserves but does not use thus becomes free
+    /// only once the task is in all recent reports.
     mutating func felt(_ pressure: MachinePressure) {
         self.pressure = pressure
         reportCount += 1

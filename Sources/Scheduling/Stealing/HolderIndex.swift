@@ -29,7 +29,7 @@ package struct HolderIndex: Sendable {
             counts = counts + resources.counts
         }
 
-        /// Counts one task less; what was added must be subtracted once.
+        /// Undoes one `add`; call it exactly once for each.
         mutating func subtract(_ resources: Resources) {
             count -= 1
             cpuMillis &-= UInt64(resources.cpuMillis)
@@ -91,7 +91,7 @@ package struct HolderIndex: Sendable {
 
     /// The shares without this node's exited tasks.
     ///
-    /// Otherwise a whole-node task would cost its submitter the turn just as the node becomes free.
+    /// Otherwise a whole-node task would still count against its submitter when the node is free.
     var liveShares: ClusterShares {
         var live = shares
         for task in exited {

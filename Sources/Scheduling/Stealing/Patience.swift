@@ -66,7 +66,7 @@ package struct Patience {
             return isLast && !isPart ? limit : .zero
         }
         if !isLast, !mayMove(task.spec, from: node) {
-            // The other ranks hold their nodes meanwhile.
+            // A multi-node task can't wait for ever: its other ranks occupy their nodes.
             return task.spec.rankCount > 1 ? limit : nil
         }
         // The last contact with the node was about a lease before `absentSince`.
@@ -105,7 +105,7 @@ package struct Patience {
         membership.member(node).map { NodeAbilities.mayPause($0.metadata) } ?? true
     }
 
-    /// Whether a claim may be dropped: `rerun` too, as the claim may use another node's default.
+    /// Whether a claim may be dropped; includes `rerun`, since its holder may default to `pause`.
     ///
     /// A task that may not run again waits for an operator after a forced quorum.
     private func isDroppable(_ spec: TaskSpec) -> Bool {

@@ -107,7 +107,7 @@ package struct QuickFailures: Sendable {
         _ row: AttemptRow, of chunk: ChunkSpec, in history: inout History, at now: Instant
     ) {
         let known = history.attempts[chunk.number].flatMap { $0.token == row.token ? $0 : nil }
-        // Count each end once; an own row that is first seen as ended is a duplicate.
+        // Count each end once; this node's attempt, if first seen as ended, is a duplicate.
         guard known?.hasEnded != true, known != nil || row.node != node || !row.phase.isTerminal
         else { return }
         var attempt = known ?? Attempt(token: row.token, node: row.node)

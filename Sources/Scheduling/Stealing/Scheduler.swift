@@ -158,7 +158,7 @@ package struct Scheduler: Sendable {
         // A task that only needs closing fits anywhere, and is queued afresh before all others.
         let resources = onlyCloses ? .zero : record.demand(on: node, membership)
         var key = onlyCloses ? .closing : QueueKey(record.spec)
-        // A task on a lost node counts against limits already, and must not wait for itself.
+        // Limits already count a task on a lost node, so exempt it, or it would block itself.
         if record.state != .queued, stealer.isLimited(key) { key = key.exempt }
         if stealer.resources(of: record.id) != resources || stealer.key(of: record.id) != key {
             withdraw(record.id)
@@ -261,7 +261,7 @@ package struct Scheduler: Sendable {
         let passed =
             rankTurn.passedTasks(&stealer, arrays, table, lead: lead, at: now)
             ?? stealer.passedTasks(in: pass, lead: lead, at: now)
-        // Only a pass that could claim something can give room away.
+        // Review kept room only if a task is overtaken, or one fits and could take the room.
         if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
             let keepers = RoomKeepers(
                 holders: holders, table: table, membership: membership,
@@ -405,8 +405,8 @@ package struct Scheduler: Sendable {
             return [.lock(.close(id.task, id.token, TaskOutcome(kind: .canceled)))]
         }
         if let failure { return [.lock(.close(id.task, id.token, failure))] }
-        // Any node may claim a task only to close it, and reserves nothing for that. If a newer
-        // row made the task runnable meanwhile, eligibility, room and limits are unchecked.
+        // A close-only claim reserves nothing, but a newer row may have made its task runnable. So
+        // check eligibility, room and limits again.
         let spec = record.spec
         var claim = Claim(id: id, session: session, spec: spec, count: count)
         claim.preemptionCount = record.preemptionCount(before: id.token)

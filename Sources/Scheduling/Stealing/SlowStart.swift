@@ -10,9 +10,9 @@ import Table
 struct SlowStart: Sendable {
     /// Why a task is not claimed yet.
     enum Hold {
-        /// Unmeasured tasks count as all free cores; that ends in seconds, so later tasks wait too.
+        /// Unmeasured tasks may use all free cores; this is brief, so later tasks wait too.
         case cores
-        /// The task would not fit beside its kind; that may last, so later tasks go first.
+        /// Similar tasks may need the memory; this can last, so later tasks go first.
         case siblings
     }
 
@@ -47,7 +47,7 @@ struct SlowStart: Sendable {
         var entries: [TaskID: Entry] = [:]
         /// How many unmeasured tasks may start without counting as a core each.
         var credit = 0
-        /// Whether a task had to wait; only then do plain tasks earn credit, so a few still spread.
+        /// Whether a task had to wait; plain tasks earn credit only then, so small batches spread.
         var wasHeld = false
         /// The peak memory of the array's members here; it decays as smaller members end.
         var memberBytes: UInt64 = 0
@@ -138,7 +138,7 @@ struct SlowStart: Sendable {
             guard let started = task.started else { return }
             let time = task.ended.map { $0 - started } ?? now - entry.since
             let isShort = entry.stage == .unmeasured
-            // A longer task counts with what it was measured to use.
+            // Use the final peak only for short tasks; longer ones have measurements.
             let total = isShort && time < Self.silenceMax ? task.usage?.memoryPeakBytes : nil
             let peak = max(entry.peakBytes ?? 0, total ?? 0)
             if task.spec.chunk != nil { group.memberBytes = max(peak, group.memberBytes / 8 * 7) }

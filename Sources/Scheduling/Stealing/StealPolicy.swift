@@ -1,6 +1,6 @@
 package import Model
 
-/// What a node knows of itself and of a task when it decides how long to wait before it claims it.
+/// The facts about a node and a task from which the steal delay is computed.
 package struct StealOffer: Hashable, Sendable {
     /// The dominant share of the node's capacity after taking the task, 0…1.
     var load: Double

@@ -4,8 +4,8 @@ import Model
 package struct StealTuning: Hashable, Sendable {
     /// The wait at amount 1, such as on a node that the task would fill; 0…10 s.
     package var slope: Duration
-    /// The random part of every wait, uniform from zero to this, 0…1 s; breaks ties of nodes that
-    /// do not agree on their places.
+    /// The largest random addition to a wait, 0…1 s; breaks ties between nodes that disagree on
+    /// their ring positions.
     package var jitter: Duration
     /// How many nodes are first-rank candidates of a task, 1 or more.
     package var candidates: UInt32
@@ -16,15 +16,16 @@ package struct StealTuning: Hashable, Sendable {
     /// nodes make about log₂(n / candidates) ranks.
     package var rankDelay: Duration
 
-    /// Suits claims that take a few milliseconds: an idle node of a small cluster asks after
-    /// about 2 ms; with n contenders, one rank's worth of them ask (`Docs/Fairness.md`).
+    /// The tuning for claims that take a few milliseconds (`Docs/Fairness.md`).
+    ///
+    /// An idle node of a small cluster asks after about 2 ms, and about one rank of nodes competes.
     package static let standard = StealTuning(
         slope: .milliseconds(80), jitter: .milliseconds(2), candidates: 4,
         rankDelay: .milliseconds(20))
 
-    /// Suits claims that take some 20 ms: sites that are a few milliseconds apart.
+    /// The tuning for claims that take about 20 ms, as between sites a few milliseconds apart.
     ///
-    /// Where they are farther apart, several candidates ask, and the lock decides as ever.
+    /// With more latency, several candidates ask, and the lock picks one.
     static let wide = StealTuning(
         slope: .milliseconds(320), jitter: .milliseconds(8), candidates: 4,
         rankDelay: .milliseconds(160))

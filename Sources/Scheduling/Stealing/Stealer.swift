@@ -79,7 +79,7 @@ package struct Stealer: Sendable {
     /// How far the node is behind the first candidate of a task, in ranks.
     package func lag(for task: TaskID) -> Double { policy.lag(at: ring.place(for: task)) }
 
-    /// How long the node leaves a task to the candidates before it.
+    /// How long this node waits for better-ranked nodes to claim a task.
     func rankDelay(for task: TaskID) -> Duration { policy.rule.shortestWait(lag: lag(for: task)) }
 
     /// Adds an unattended task as a candidate; it must not be known yet.
@@ -215,8 +215,8 @@ package struct Stealer: Sendable {
             } else if kept == nil, let withheld = pass.withheld {
                 (unkept, isLending) = (room.left(after: withheld), true)
             }
-            // A backlog in another queue shows that no node is idle, so the steal delay has nothing
-            // to sort, and would only give this room to a task that should come later.
+            // A backlog in another queue means that no node is idle. The steal delay is useless
+            // then, and would only let a later task take this room.
             let backlog = pass.order.entries.first { $0.isOverdue && $0.line != entry.line }
             var found = best(in: entry.line, fitting: unkept, pass, backlog: backlog, at: now)
             let isBackfill = found == nil && isLending
@@ -403,7 +403,7 @@ package struct Stealer: Sendable {
             in: &queue, before: next, pass.order, priorityMin: levelMin,
             lead: lead ?? PassedTask.lead, room: room,
             capacity: free.capacity, at: now)
-        // Only a node that would claim something now can overtake; most never ask for a task.
+        // Only a node that would claim a task now can overtake one; most nodes would not.
         var trial = pass
         guard
             passed.isEmpty || kept != nil

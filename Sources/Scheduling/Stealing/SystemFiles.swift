@@ -69,7 +69,7 @@ package struct SystemFiles: Sendable {
         return list.isEmpty ? [] : needs[list]?.missing
     }
 
-    /// The missing files to gossip for queued tasks; each task's first file precedes any second.
+    /// The missing files to gossip for queued tasks, taken round-robin from the tasks.
     package var missingForQueued: [String] {
         let ranked = needs.values.filter { !$0.queued.isEmpty }
             .flatMap { ($0.missing ?? []).enumerated().map { ($0.offset, $0.element) } }

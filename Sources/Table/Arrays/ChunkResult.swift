@@ -101,7 +101,7 @@ extension ChunkResult {
         fileprivate var milliseconds: Int64 = 0
     }
 
-    /// Which of the optional fields follow; the lowest two bits hold the end.
+    /// Bit flags for an entry's optional fields; the lowest two bits hold the `ChunkEnd`.
     private enum Field: UInt64 {
         case exitZero = 0x4
         case exit = 0x8

@@ -22,7 +22,7 @@ struct PartIndex: Sendable {
         var kept = PartCost()
     }
 
-    /// Once an array has this many kept rows, no more are kept just for their kept folders.
+    /// Above this many kept rows per array, a `KeptFolder` alone no longer keeps a chunk's row.
     static let folderRowsMax = 4_096
 
     private var arrays: [TaskID: Parts] = [:]

@@ -27,7 +27,7 @@ extension TaskRecord {
 
     /// How long a chunk of several members may run beyond their timeouts and grace periods.
     static let chunkTimeoutMargin: Duration = .seconds(10)
-    /// How many bytes a chunk's spec is longer than its array's at most.
+    /// The most bytes by which a chunk's spec is longer than its array's.
     static let chunkSpecGrowthBytesMax = 64
 
     /// How the chunks ended, as far as recorded here; empty unless this is an array.
@@ -97,7 +97,7 @@ extension TaskRecord {
 }
 
 extension TaskKind {
-    /// An array is listed, its chunks run, and its pages keep their results.
+    /// The kind of an array, a chunk or a result page.
     init(_ role: ArrayRole) {
         self =
             switch role {

@@ -109,7 +109,7 @@ extension TaskTable {
         return nil
     }
 
-    /// Why tasks whose parts need their own interval in the set of collected dots are refused.
+    /// Why arrays and multi-node tasks are refused, if `collected` has too many intervals.
     package var intervalRefusal: String? {
         guard collected.intervalCount >= configuration.intervalsMax / 2 else { return nil }
         return "the cluster's record of removed tasks is half full, and the rest is reserved "
@@ -118,7 +118,7 @@ extension TaskTable {
 }
 
 extension TaskOutcome {
-    /// The outcome of a member that must not run; a failure, as a canceled chunk stops its array.
+    /// The outcome of a member that must not run: failed, since a canceled chunk stops its array.
     package init(canceledMember cause: String) {
         self.init(
             kind: .failed, exit: ExitStatus(code: 125),

@@ -15,7 +15,7 @@ extension TaskTable {
     /// Drops the chunks whose results every peer has, and parts whose array never arrives.
     mutating func collectParts(stable: UInt64, _ io: inout TableIO) {
         foldRevisions.forget(upTo: stable)
-        // The row must be stable too: the lock's leader frees an entry when it drops the row.
+        // Wait until all peers have the row: the leader must drop it to free the lock's entry.
         let due = parts.folded(upTo: stable, atMost: TaskTable.collectedAtOnceMax)
             .compactMap { tasks[$0] }
             .filter { $0.revision <= stable && hasRoom(forCollected: $0.births) }
@@ -28,7 +28,7 @@ extension TaskTable {
 
     /// Drops rows of one array's chunks, and keeps their results.
     ///
-    /// A closed chunk stays until its array's record has arrived, because only that can hold its end.
+    /// A closed chunk stays until its array's record, which stores its result, has arrived.
     mutating func drop(chunks: [TaskRecord], of id: TaskID, _ io: inout TableIO) {
         var dropped = chunks
         if !isCollected(array: id), !configuration.mutation.isOn(.collectsUnfoldedChunks) {

@@ -55,8 +55,8 @@ package struct PushSpan: Hashable, Sendable {
 
     /// Divides the span among about `count` of its nodes.
     ///
-    /// The parts hold each of the sorted `peers` once, and never `node`. There may be one part
-    /// more, since no part crosses `node`. Heads are random, but `first` heads its part.
+    /// Each of the sorted `peers` in the span is in one part. No part includes or crosses `node`,
+    /// which may add a part. Each part's head is random, unless the part contains `first`.
     package func divided(
         among count: Int, of peers: [NodeID], around node: NodeID, first: NodeID? = nil,
         using random: inout SeededGenerator

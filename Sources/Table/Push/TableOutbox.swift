@@ -58,7 +58,7 @@ struct TableSubmission: Sendable {
 
     var copies: Int { (isOnOwnDisk ? 1 : 0) + holders.count }
 
-    /// Schedules the next resend: at double the check count, or next check if peers were left out.
+    /// Schedules the next resend: with exponential backoff, or next check if peers were left out.
     mutating func wasPushed(toAll isWhole: Bool) {
         nextPush = isWhole ? max(2, 2 * looks) : min(nextPush, looks + 1)
     }

@@ -256,9 +256,9 @@ extension TableIO {
 
     fileprivate var hasFewPeers: Bool { peers.count <= TableConfiguration.directPeersMax }
 
-    /// All peers if they are few, else some that forward to the rest.
+    /// The direct receivers of a push: all peers if they are few, else a few relays.
     ///
-    /// The first new task's first candidate, which may claim without waiting, gets it directly.
+    /// The first new task also goes directly to its first candidate, which may claim it at once.
     fileprivate mutating func everybody(for deltas: [TaskDelta]) -> [Target] {
         guard !hasFewPeers else { return peers.map { ($0, .none) } }
         guard let span = PushSpan.all(peers, around: node) else { return [] }

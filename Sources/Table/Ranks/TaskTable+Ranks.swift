@@ -2,7 +2,7 @@ import CRDT
 package import Model
 
 extension TaskRecord {
-    /// How many bytes a rank's spec is longer than its task's at most.
+    /// The most bytes by which a rank's spec is longer than its task's.
     package static let rankSpecGrowthBytesMax = 64
 
     /// Whether this is a rank other than 0, which users do not see as a task.
@@ -14,7 +14,7 @@ extension TaskRecord {
     /// The numbers of this task's other ranks; none for any other record.
     package var otherRanks: Range<Int> { 1..<(spec.leadsRanks ? spec.rankCount : 1) }
 
-    /// Whether losing rank 0 ends the task; closing it must need no room, which other ranks hold.
+    /// Whether losing rank 0 ends the task, which must then be closable without free room.
     package var endsWithRankZero: Bool {
         guard spec.leadsRanks, state != .queued, let row = latestAttempt else { return false }
         return !spec.runsAgain(after: .loss, row.count)
@@ -129,7 +129,7 @@ extension TaskSpec {
 }
 
 extension TaskKind {
-    /// Rank 0 is the task itself; the others follow its roster.
+    /// The kind of a rank: rank 0 is the task itself, and the others are its parts.
     init(_ ranks: RankSpec) {
         let task = ranks.part?.task
         self.init(

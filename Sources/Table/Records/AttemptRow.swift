@@ -15,9 +15,9 @@ package struct AttemptRow: Hashable, Sendable {
         case running = 3
         /// The result is unknown. A late report of the real result outranks this.
         case lost = 4
-        /// A user ended it.
+        /// A user canceled the attempt.
         case canceled = 5
-        /// It ended with a failure.
+        /// The attempt failed.
         case failed = 6
         /// The attempt succeeded.
         case complete = 7
@@ -35,7 +35,7 @@ package struct AttemptRow: Hashable, Sendable {
     struct Key: Hashable, Comparable, Sendable {
         /// The claim's token.
         var token: FencingToken
-        /// The session that claimed it.
+        /// The session that made the claim.
         var session: SessionID
 
         /// Orders by token, then by session.
@@ -50,7 +50,7 @@ package struct AttemptRow: Hashable, Sendable {
     package var phase: Phase
     /// Which timestamps are set, as a mask of `Part` bits.
     private var times: UInt8 = 0
-    /// The session that claimed it.
+    /// The session that made the claim.
     package var session: SessionID
     /// The holder.
     package var node: NodeID
@@ -63,7 +63,7 @@ package struct AttemptRow: Hashable, Sendable {
         get { remarks?.content.reason ?? "" }
         set { remark { $0.reason = newValue } }
     }
-    /// When it was claimed.
+    /// When the attempt was claimed.
     package var claimed: WallTime? {
         get { time(Part.claimed, claimedMilliseconds) }
         set { set(newValue, Part.claimed, \.claimedMilliseconds) }
@@ -73,7 +73,7 @@ package struct AttemptRow: Hashable, Sendable {
         get { time(Part.started, startedMilliseconds) }
         set { set(newValue, Part.started, \.startedMilliseconds) }
     }
-    /// When it ended.
+    /// When the attempt ended.
     package var ended: WallTime? {
         get { time(Part.ended, endedMilliseconds) }
         set { set(newValue, Part.ended, \.endedMilliseconds) }

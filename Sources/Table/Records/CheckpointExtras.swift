@@ -41,7 +41,7 @@ package struct CheckpointExtras: Hashable, Sendable {
 }
 
 extension CheckpointExtras: WireCodable {
-    /// Writes the remark, and then the folders without their count.
+    /// Writes the remark, then the set-aside checkpoints without a count.
     package func encode(into writer: inout ByteWriter) {
         writer.bool(remark != nil)
         writer.raw((remark?.bytes ?? []) + setAside.flatMap(\.bytes))

@@ -11,7 +11,7 @@ package struct CheckpointRegister: Hashable, Sendable {
         package var token: FencingToken
         /// From the same counter as the sequence numbers of checkpoints.
         var sequence: UInt64
-        /// `nil` only from release 0.3.0, where an unchanged folder clears a warning.
+        /// Why the try failed; release 0.3.0 writes `nil` to clear a warning if nothing changed.
         var failure: CheckpointFailure?
 
         /// Makes a note.

@@ -58,7 +58,7 @@ struct RowPatch: Hashable, Sendable {
         guard made == after else { return nil }
     }
 
-    /// Combines this patch, which yields `middle`, with `later`, which must yield `row`.
+    /// Merges this patch (which yields `middle`) with `later`; `nil` unless that yields `row`.
     func followed(by later: RowPatch, to row: AttemptRow, after middle: AttemptRow) -> RowPatch? {
         guard later.applied(to: middle) == row else { return nil }
         var both = self

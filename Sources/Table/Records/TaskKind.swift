@@ -14,7 +14,7 @@ package struct TaskKind: Sendable {
     package var runs = true
     /// Whether the task is queued and may get kept room; if not, its owner's rules schedule it.
     package var isQueued = true
-    /// Whether it can start without waiting for other nodes.
+    /// Whether the task can start without waiting for other nodes.
     package var startsAlone = true
     /// Whether the result is merged into the owner and the record dropped, bypassing the history.
     package var isFolded = false

@@ -58,7 +58,7 @@ package struct TaskRecord: Sendable {
     struct Content: Sendable {
         var rows = Rows()
         var revision: UInt64 = 0
-        /// The fingerprint of all but the rows, and of the whole.
+        /// The fingerprint without the attempt rows; `print` includes them.
         var restPrint: UInt64 = 0
         var print: UInt64 = 0
         var dots = DotList()

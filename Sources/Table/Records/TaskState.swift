@@ -2,17 +2,17 @@
 package enum TaskState: String, Hashable, Sendable, CaseIterable {
     /// Waits for a node.
     case queued
-    /// A node has claimed it and prepares its container.
+    /// A node has claimed the task and is preparing its container.
     case claimed
-    /// Its program runs.
+    /// The task's program is running.
     case running
-    /// It ended with exit code zero.
+    /// The task ended with exit code zero.
     case complete
     /// The task ended with an error or a nonzero exit code.
     case failed
-    /// A user ended it.
+    /// A user canceled the task.
     case canceled
-    /// Its node was lost, and its policy forbids another attempt.
+    /// The task's node was lost, and its policy forbids another attempt.
     case lost
 
     /// Whether the state is final.

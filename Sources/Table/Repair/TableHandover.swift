@@ -19,7 +19,7 @@ struct TableHandover: Sendable {
     private var asked: (peer: NodeID, until: Instant)?
 
     init(_ table: TaskTable, hasPeers: Bool) {
-        // Without peers, results of ended arrays do not delay leaving, just like ended tasks.
+        // Without peers, wait only for open tasks, not for the results of ended arrays.
         rest = hasPeers ? table.ids { $0.content.close == nil || $0.takesResults } : table.openTasks
         revision = table.revision
     }

@@ -27,10 +27,10 @@ package struct TableRange: Hashable, Sendable {
     static let printsMax = 1_024
     /// In how many parts a range is divided.
     static let partsCount = 8
-    /// Ranges with at most so many records are listed, not divided.
+    /// Ranges with at most this many records are listed, not divided.
     static let listedMax = 24
 
-    /// Every ID there is.
+    /// The range of all IDs.
     package static let whole = (lower: TaskID(Wide128(high: 0, low: 0)), upper: TaskID?.none)
 
     /// The shortest zero-padded ID that is greater than `below` and at most `above`.

@@ -251,7 +251,7 @@ struct TableRepair: Sendable {
             guard !supply.isCut else { break }
             if !isDone { supply.void(lower...interval.upperBound, of: origin) }
         }
-        // An obsolete dot may belong to an old fold of results that its record has dropped.
+        // An obsolete dot may stand for an old fold of results, so assume the peer lacks all folds.
         if supply.hasVoids, !table.parts.isEmpty { oldest = FoldRevisions.earliest }
         if !supply.isCut {
             let known = min(table.writes.durableRevision, oldest == .max ? .max : oldest &- 1)

@@ -8,7 +8,7 @@ package struct KeptFolders: Hashable, Sendable {
     /// Whether a folder is still there, or why not.
     package enum State: UInt8, Sendable {
         case kept = 0
-        /// Its node's disk needed the room.
+        /// The node removed the folder to free disk space.
         case removed = 1
         /// The owner discarded the folder, or newer runs of its schedule replaced it.
         case discarded = 2

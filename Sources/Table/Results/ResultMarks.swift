@@ -2,7 +2,7 @@ package import Model
 
 /// The status of a result; if it has several marks, the highest case wins.
 package enum ResultFate: UInt8, Comparable, CaseIterable, Sendable {
-    /// Nobody has fetched it.
+    /// Nobody has fetched the result.
     case unfetched
     /// Unfetched, and a node has removed the last copy that it could find.
     case removed

@@ -162,11 +162,11 @@ extension TaskTable {
         for record in markedRecords(of: task, pages: marking.pages) {
             var places = record.marks.fate(of: .all) < marking.fate ? [ResultMarks.Place.all] : []
             if let trees = marking.trees {
-                // Without download patterns, the outputs include the checkpoint's files.
+                // Without download patterns, fetching the outputs also fetches the checkpoint.
                 let isCovering =
                     marking.fate == .fetched && task.spec.files?.downloads.isEmpty != false
                 var groups = record.pagedResults + [record.ownResults, record.otherResults]
-                // Fetching the successful attempt's files also releases a needless rerun's.
+                // Fetching the successful attempt's files marks a redundant rerun's as fetched.
                 if marking.fate == .fetched,
                     record.completeAttempt?.outputs.files.map({ trees.contains($0.digest) }) == true
                 {

@@ -12,7 +12,7 @@ package struct PauseRegister: Hashable, Sendable {
     /// Whether the last change was a pause.
     package var isPaused: Bool { version % 2 == 1 }
 
-    /// The register after a pause; a repeated one also outranks a resume that has not arrived yet.
+    /// The register after a pause; pausing again overrides a resume that is still in transit.
     package var paused: PauseRegister { advanced(by: isPaused ? 2 : 1) }
 
     /// The register after a resume, which changes nothing unless the schedule is paused.

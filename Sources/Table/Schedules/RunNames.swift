@@ -16,7 +16,7 @@ package struct RunNames: Hashable, Sendable {
     /// The origin of the runs' submission dots.
     package let origin: UInt64
 
-    /// A sequence above that of every run; it is collected with the run that ends the schedule.
+    /// A sequence number above every run's; it is collected with the schedule's last run.
     package static let endSequence = UInt64(LocalMinute.values.upperBound) + 1
 
     /// Derives the names for a schedule.

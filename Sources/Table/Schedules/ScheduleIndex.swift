@@ -51,7 +51,7 @@ package struct ScheduleIndex: Sendable {
     /// A schedule's unclosed runs in rising order.
     package func openRuns(of schedule: TaskID) -> [TaskID] { runs[schedule]?.open.sorted() ?? [] }
 
-    /// How many ended runs each schedule keeps, so that all fill about a quarter of the history at most.
+    /// How many ended runs each schedule keeps, so that runs fill about a quarter of the history.
     func keptRunCount(historyCount: Int) -> Int {
         min(max(historyCount / 4 / max(runs.count, 1), 2), ScheduleIndex.keptRunsMax)
     }

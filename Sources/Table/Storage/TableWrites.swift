@@ -104,7 +104,7 @@ package struct TableWrites: Sendable {
         isIn(next) || outstanding.contains { isIn($0.batch) } || refused.map(isIn) == true
     }
 
-    /// In rising order, each once.
+    /// The IDs sorted, without duplicates.
     private static func sorted(_ ids: [TaskID]) -> [TaskID] {
         let all = ids.sorted()
         return all.indices.filter { $0 == 0 || all[$0] != all[$0 - 1] }.map { all[$0] }
@@ -170,7 +170,7 @@ package struct TableWrites: Sendable {
         if let last = outstanding.indices.last {
             outstanding[last].batch.absorbAcks(of: batch)
         } else {
-            // A peer that has more to send, but sent nothing new, waits for the next repair.
+            // Drop the follow-ups: a peer that sent nothing new waits for the next repair.
             for (peer, ack) in batch.acks { io.send(.stored(ack: ack), to: peer) }
         }
     }

@@ -57,9 +57,9 @@ struct TaskHistory: Sendable {
         }
     }
 
-    /// Tasks with unfetched results are safe while they use under 1/`awaitedShare` of a limit.
+    /// Tasks with unfetched results are kept while they use under 1/`awaitedShare` of a limit.
     ///
-    /// Open tasks can fill the rest, and freeing so little is not worth losing a result.
+    /// Open tasks may cause the excess, and freeing so little is not worth losing a result.
     private static let awaitedShare = 10
 
     private let retention: Duration
@@ -116,7 +116,7 @@ struct TaskHistory: Sendable {
         let restartsRetention = !isAwaited && awaitedRetention(of: record) != nil
         let entry = entry(for: record, since: restartsRetention ? now : old?.start ?? now, at: now)
         insert(entry, for: record)
-        // In the other cases, the existing timer fires early enough.
+        // Set a timer unless the existing one fires early enough.
         if old.map({ restartsRetention && $0.safeUntil <= now }) ?? true {
             timers.insert(record.id, due: entry.nextCheck(after: now))
         }

@@ -143,7 +143,7 @@ extension TaskTable {
 }
 
 extension TaskDelta {
-    /// Whether it has the submission of an array.
+    /// Whether the delta has an array's submission.
     fileprivate var isArray: Bool { boxedSubmission?.content.spec.array != nil }
 
     /// The submission's dot, and those of duplicate submissions.

@@ -13,7 +13,7 @@ extension TaskTable {
             dependents.insert(record.id, continuing: submission.content.spec.retried)
         }
         schedules.update(record)
-        // A chunk has its array's dependencies, and the array ends after it.
+        // Chunks are not indexed: their array has the same dependencies, and ends later.
         if !record.kind.isFolded, record.content.close == nil {
             dependents.insert(record.id, dependingOn: submission.content.spec.dependencies)
         } else {
@@ -29,7 +29,7 @@ extension TaskTable {
         parts.update(record)
         guard let array = tasks[id] else { return parts.awaitArray(id, from: now) }
         closed.charge(parts.kept(by: id), to: array)
-        // A chunk usually closes before its result is folded; that needs no scan of the chunks.
+        // Skip the scan for a chunk that is not in the summary yet, which is the usual case.
         if record.spec.chunk.map({ array.summary[$0.number] != nil }) ?? true { parts.check(id) }
     }
 

@@ -34,7 +34,7 @@ package struct TaskTable: Sendable {
     /// Records found on disk though they were collected; dropped with the first event.
     private var collectedAtStart: [TaskID] = []
 
-    // Components, which guard their own state.
+    // Components that maintain their own invariants.
     var issuer: DotIssuer
     /// Maps each submission dot to its task.
     var birthIndex = DotIndex()
@@ -87,8 +87,8 @@ package struct TaskTable: Sendable {
     /// Merges a local or a peer's delta.
     ///
     /// Dots are recorded only with their content: a delta that can't be merged leaves no trace, and
-    /// anti-entropy resends it. The lookup cached in `sight` is reused where still valid; a delta
-    /// that was a repeat then is still one.
+    /// anti-entropy resends it. `sight` is an earlier lookup, reused where still valid; a delta
+    /// that it found already merged is skipped.
     mutating func join(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, at now: Instant,
         seen sight: Sight? = nil
@@ -166,7 +166,7 @@ package struct TaskTable: Sendable {
         if taken.hasGrown { grown.append(id) }
         let isLinkNew = taken.isRecordNew || taken.isCloseNew || taken.replacedSubmission != nil
         let isIndexed = isLinkNew || taken.hasFolded || taken.replacedCloseTime != nil
-        // Two nodes may fold the same results: the second delta adds only a dot.
+        // Also index a delta that adds only a dot: two nodes may fold the same results.
         guard isIndexed || !taken.hasGrown && !parts.isEmpty, let position = tasks.position(of: id)
         else { return }
         if taken.isCloseNew {
