@@ -243,10 +243,10 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The containers that have not been removed; blocks.
     package var containers: [ContainerID] { janitor.containers }
 
-    /// Where a container has the socket of `magpie-rsh`, if its task has a launcher.
+    /// The folder with a container's `magpie-rsh` socket, if its task has a launcher.
     package func rankFolder(of id: ContainerID) -> RankFolder { RankFolder(paths(id)) }
 
-    /// Where a container has the API's socket, if its task has the client.
+    /// The folder with a container's API socket, if its task has `--with-client`.
     package func clientFolder(of id: ContainerID) -> ClientFolder { ClientFolder(paths(id)) }
 
     /// Measures what a container's processes use, on a thread of its own.
@@ -323,8 +323,8 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Stores the current files of a container's `/work`; returns at once.
     ///
-    /// With a path, it stores everything at or below it; without, the outputs so far. It also works
-    /// for a kept folder, which `isLending` adds to `lentTrees` instead of storing it.
+    /// It stores everything at or below `path`, or else the outputs so far. With `isLending`, a
+    /// kept folder is served through `lentTrees` instead of being stored.
     package func snapshot(
         of id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool = false,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
@@ -335,7 +335,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The folders that ended attempts have left.
     package var keptWork: KeptWork { work.kept }
 
-    /// The trees through which clients read kept folders.
+    /// Serves kept folders to clients as file trees.
     package var lentTrees: LentTrees { work.lent }
 
     // MARK: Container lifecycle

@@ -16,7 +16,7 @@ package struct RunnerConfiguration: Sendable {
     package var launcher: String
     /// The process that ends containers when the node's lease ends.
     package var guardProgram: String
-    /// The program that runs the members of a chunk; a node without it leaves such chunks to others.
+    /// The path of `magpie-chunk`; without it, the node declines chunks that need it.
     package var chunkProgram = try? Programs.own("magpie-chunk")
     /// The client that tasks get; `nil` if it is not installed.
     package var clientProgram = try? Programs.own("client")

@@ -18,7 +18,7 @@ package enum Action: TargetAction {
     /// End this node's containers that run chunks of a canceled array.
     case endChunks(of: TaskID)
 
-    // For the driver; `NodeEffect` and `Observation` explain them.
+    // Actions for the driver; see `NodeEffect` and `Observation`.
     case persistLimits([DurableWrite], RegisterTicket)
     case loadTimeZone(String)
     case checkSystemFiles([String])
@@ -27,9 +27,9 @@ package enum Action: TargetAction {
     case claimsRequested(count: Int)
     case claimTook(ContainerID, Duration)
 
-    // For this target.
+    // Actions for other scheduling components.
     case scheduler(Scheduler.Event)
-    /// Delay an array's new chunks if its data is on other nodes, minus the time already waited.
+    /// Delay claiming an array's new chunks if its data is elsewhere; `waited` is deducted.
     indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler

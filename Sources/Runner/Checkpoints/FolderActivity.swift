@@ -6,7 +6,7 @@ import Synchronization
 /// Scans a running task's checkpoint folder repeatedly to detect writes in progress.
 final class FolderActivity: Sendable {
     struct Look {
-        /// The folder's survey, with open files and logs set aside.
+        /// A scan of the folder that lists open files and logs separately.
         let survey: FolderSurvey
         /// The open files; a file that a launcher's dead worker may have been writing counts too.
         let open: OpenFileRecord
@@ -24,7 +24,7 @@ final class FolderActivity: Sendable {
         var files: [TreePath: Descriptor] = [:]
         var record: OpenFileRecord
         var growing: GrowingFiles
-        /// The last fingerprint, and since when it was seen.
+        /// The folder's latest fingerprint, and when it was first seen.
         var unchanged: (fingerprint: BlobDigest, since: ContinuousClock.Instant)?
         /// When a scan last found that a non-log file had been closed.
         var closed: ContinuousClock.Instant?
@@ -69,7 +69,7 @@ final class FolderActivity: Sendable {
             if history.unchanged?.fingerprint != survey.fingerprint {
                 history.unchanged = (survey.fingerprint, now)
             }
-            // The monotonic measure covers a wall clock that was set back.
+            // Also measure by the monotonic clock, in case the wall clock was set back.
             let quietTime = max(
                 .nanoseconds(seenNanoseconds - (survey.latestChange?.nanoseconds ?? 0)),
                 now - (history.unchanged?.since ?? now))

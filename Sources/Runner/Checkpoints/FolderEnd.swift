@@ -3,11 +3,11 @@ import Model
 
 /// Decides whether an ended program left its checkpoint folder consistent.
 struct FolderEnd {
-    /// The folder as it was left, with its logs set aside.
+    /// A scan of the folder as the program left it, with logs listed separately.
     let survey: FolderSurvey
     /// Whether the program or its launcher's workers exited voluntarily, so the folder is trusted.
     ///
-    /// A rank where a launcher only starts workers knows their exit codes only if it stopped them.
+    /// A rank that only hosts a launcher's workers knows their exit codes only if it stopped them.
     let isTrusted: Bool
     /// When the program was cut short by a stop, a worker's death or its exit; `nil` if unknown.
     let cut: WallTime?
@@ -43,7 +43,7 @@ struct FolderEnd {
             isExitTrusted && abandoned == nil || workers?.vouches(forChangeAt: changed) == true
         let losses = [workers?.firstLoss(affecting: changed), workers?.unseenLoss]
         cut = (losses + [stop ?? exit]).compactMap { $0 }.min()
-        // A launcher outlives its workers by seconds, in which the folder is quiet anyway.
+        // Ignore the quiet seconds by which a launcher outlives its workers.
         var quietEnd = workers == nil ? exit : cut
         if let exit, paths.wasPaused(within: CheckpointPacker.quietTimeMin, of: exit) {
             quietEnd = nil
@@ -57,7 +57,7 @@ struct FolderEnd {
         _ survey: FolderSurvey, _ open: OpenFileRecord, cut: WallTime?, quietEnd: WallTime?
     ) -> TreePath? {
         guard let (path, nanoseconds) = survey.latestChange else { return nil }
-        // A later change may have completed the file; the times below judge that.
+        // A change after the scan may have completed the file; that case is checked below.
         if let file = open.unfinished, nanoseconds <= open.seenNanoseconds { return file }
         guard let cut, let quietEnd else { return path }
         let changed = survey.latestChangeTime

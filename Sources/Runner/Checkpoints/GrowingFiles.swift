@@ -40,7 +40,7 @@ struct GrowingFiles {
         }
     }
 
-    /// Walks the folder, with the logs and some other files set aside; blocks.
+    /// Scans the folder, listing the logs and `others` separately; blocks.
     mutating func survey(settingAside others: Set<TreePath>) throws -> FolderSurvey {
         let before = logMarks
         let survey = try folder.survey(settingAside: others.union(before.keys))
@@ -87,7 +87,7 @@ struct GrowingFiles {
         return file
     }
 
-    /// Digests of the file's first and last bytes, taking its size as `old` and as `new`.
+    /// Digests of the first and last bytes within the file's `old` and `new` sizes.
     private func samples(of path: TreePath, _ old: UInt64, _ new: UInt64) -> (String, String)? {
         let root = Descriptor(path: folder.work.root, O_DIRECTORY)
         // The task may have replaced the file with a symlink or a pipe.

@@ -3,13 +3,13 @@ import Model
 
 /// Stores all changes to a live-sync task's `/work`, regardless of ignore rules.
 ///
-/// A busy file does not block the rest: a possibly half-written file keeps its version from the
-/// previous tree, and so do the named folders, as a unit.
+/// A possibly half-written file keeps its previous version, and does not block the rest. The named
+/// (`--checkpoint`) folders are stored or kept as a unit.
 struct LiveSyncPacker: Sendable {
     /// The files that may be half-written.
     struct Doubts {
         var paths: Set<TreePath>
-        /// Whether the named folders may be half-written.
+        /// Whether the `--checkpoint` folders may be half-written.
         var hasNamed = false
         /// Whether this is the last tree, so the user must be told of the skipped changes.
         var isFinal = false
@@ -18,7 +18,7 @@ struct LiveSyncPacker: Sendable {
     let folder: CheckpointFolder
     private let packer: CheckpointPacker
 
-    /// A file changed this shortly before a kill may have been opened after the last scan.
+    /// Files changed within this time before a kill may have been opened after the last scan.
     private static let unseenTime = LiveSyncWatch.pause + CheckpointPacker.quietTimeMin
 
     /// `nil` without live sync, or if the user named all of `/work`, which is then stored whole.
@@ -37,7 +37,7 @@ struct LiveSyncPacker: Sendable {
             open: open.filter { path in !named.contains { $0.contains(path) } })
     }
 
-    /// Why the named folders cannot be stored, however quiet they are.
+    /// Why the `--checkpoint` folders cannot be stored even when quiet.
     static func flaw(in survey: FolderSurvey) -> CheckpointFailure? {
         if survey.finding == .notFolder { return CheckpointFailure(.notFolder) }
         return survey.hasFiles ? nil : CheckpointFailure(.empty)
@@ -76,7 +76,7 @@ struct LiveSyncPacker: Sendable {
             if files.items.isEmpty, previous == nil, folder.lastTree == nil { return .unchanged }
             let tree = try files.write(into: writer)
             try writer.commit(tree)
-            // The tree's digest serves as a version that no scan matches.
+            // If more files became busy, record a version that no scan matches: the tree's digest.
             folder.remember(tree.digest, as: doubts.paths == look.open ? look.version : tree.digest)
             return tree.digest == previous ? .unchanged : .stored(tree)
         }
@@ -105,7 +105,7 @@ struct LiveSyncPacker: Sendable {
         return .storedWithRemark(tree, CheckpointRemark(.folderKept, detail: obstacle.message))
     }
 
-    /// Why an ended container's named folders are not stored; plans a rollback if half-written.
+    /// Why the final `--checkpoint` folders can't be stored; plans a rollback if half-written.
     private func judgeNamed(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
         -> CheckpointFailure?
     {
@@ -129,7 +129,7 @@ struct LiveSyncPacker: Sendable {
         return nil
     }
 
-    /// Packs the changes outside the named folders.
+    /// Packs the changes outside the `--checkpoint` folders.
     private func packLoose(
         without open: Set<TreePath>, into writer: TreeWriter, _ options: PackOptions
     ) throws -> FileListing {
@@ -147,7 +147,7 @@ struct LiveSyncPacker: Sendable {
         }
     }
 
-    /// Packs the named folders; `nil` if there are none, or they have just vanished.
+    /// Packs the `--checkpoint` folders; `nil` if there are none, or they have just vanished.
     private func packNamed(mapped: Set<TreePath>, into writer: TreeWriter, _ options: PackOptions)
         throws -> FileListing?
     {

@@ -4,7 +4,7 @@ import Model
 
 /// Finds the closed, quiet files of a running live-sync task, and stores them.
 ///
-/// The named folders are stored at their own interval, and only if all of them are quiet.
+/// The named (`--checkpoint`) folders are stored at their own interval, once all are quiet.
 final class LiveSyncWatch: @unchecked Sendable {
     /// The delay between two scans of the open files.
     static let pause: Duration = .seconds(1)
@@ -12,7 +12,7 @@ final class LiveSyncWatch: @unchecked Sendable {
     private let packer: LiveSyncPacker
     private let writers: LiveSyncWriters
     private let named: FolderActivity?
-    /// When the named folders are to be stored next; only `store` uses it.
+    /// When the `--checkpoint` folders are next due; only `store` uses it.
     private var due: ContinuousClock.Instant
 
     init(_ packer: LiveSyncPacker, processes: @escaping @Sendable () -> [pid_t]) {
@@ -22,7 +22,7 @@ final class LiveSyncWatch: @unchecked Sendable {
         due = .now + packer.folder.interval
     }
 
-    /// Follows the open files; blocks.
+    /// Rescans for open files; blocks.
     func glance(isStopping: Bool = false) {
         writers.look()
         if !isStopping { named?.glance() }

@@ -7,7 +7,7 @@ final class LiveSyncWriters: Sendable {
     private struct History {
         var latest: Set<TreePath>
         var recorded: Set<TreePath>
-        /// The files recorded as open when the stop began; it may have closed them unfinished.
+        /// The files open when the stop began; the program may have closed them unfinished.
         var atStop: Set<TreePath>?
     }
 

@@ -8,7 +8,7 @@ struct OpenWriters {
     /// The files with a writable shared mapping, which can change without a new timestamp.
     private(set) var mapped: Set<TreePath> = []
 
-    /// Asks `/proc`, which names files as the container sees them.
+    /// Finds the files in `/proc`, which shows paths as the container sees them.
     init(among processes: [pid_t], in folder: CheckpointFolder) {
         let top = Array("\(folder.mountPoint)/".utf8)
         func inFolder(_ name: some Collection<UInt8>) -> TreePath? {

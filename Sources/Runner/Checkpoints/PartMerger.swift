@@ -33,7 +33,7 @@ struct PartMerger {
                     let remark = CheckpointRemark(.rankZeroOnly, detail: "the node of rank \(rank)")
                     return merge(alone, request, remark: remark)
                 }
-                // Without an initial listing, removals show only in rank 0's whole folder.
+                // With no initial listing, only rank 0's whole folder shows removals: start over.
                 if part.notes.initial == nil { shared = SharedFolder(after: nil) }
                 try shared.add(part, of: rank, from: reader)
                 ends.add(part.notes.end, of: rank, hasWritten: shared.writers.contains(rank))

@@ -2,12 +2,12 @@ import FileTrees
 import Glibc
 import Model
 
-/// Reads one rank's checkpoint folder as its part of a round.
+/// Packs one rank's checkpoint folder as its part of a multi-node checkpoint.
 struct PartPacker: Sendable {
     let folder: CheckpointFolder
     let blobs: BlobStore
 
-    /// How many entries per directory are checked for folders outside the checkpoint.
+    /// The most entries per directory that `outside` examines.
     private static let outsideCountMax = 1_024
 
     /// The file with the `RankPart.Notes` recorded before the program started.
@@ -58,7 +58,7 @@ struct PartPacker: Sendable {
             let tree = try folder.pack(into: writer, options: options)
             listing = try FileListing(tree.digest, from: blobs.treeSource)
         } catch let failure as CheckpointFailure where failure.cause == .empty {
-            // Other ranks may have files.
+            // An empty folder is fine: other ranks may have files.
         }
         notes.omitted = omitted
         return try RankPart(listing, notes).write(into: writer)

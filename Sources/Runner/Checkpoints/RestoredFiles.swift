@@ -8,16 +8,16 @@ import Model
 struct RestoredFiles {
     private let stamps: Set<[UInt8]>
 
-    /// Longer than a tick of the clock that stamps files.
+    /// A delay longer than one tick of the file timestamp clock.
     private static let tickMicrosecondsMax: UInt32 = 11_000
 
-    /// Reads the stamps that `record` wrote; `nil` if there are none.
+    /// Reads the file metadata that `record` saved; `nil` if there is none.
     init?(in work: WorkFolder) {
         guard let bytes = Files.read(Self.file(in: work)) else { return nil }
         stamps = Set(bytes.split(separator: 0).map(Array.init))
     }
 
-    /// Notes all that is in the folders which were just restored.
+    /// Saves the metadata of every file in the just-restored folders.
     static func record(_ scope: CheckpointScope, in work: WorkFolder) throws {
         var bytes: [UInt8] = []
         var options = PackOptions()

@@ -19,7 +19,7 @@ struct ChunkResults {
     /// How many members of an ended chunk have failed for lack of memory; blocks.
     func outOfMemoryCount() -> Int { endOfLog()?.ends.count { $0?.cause == .outOfMemory } ?? 0 }
 
-    /// Names the files among an ended chunk's outputs that its members overwrote; blocks.
+    /// Lists the output files that one member of an ended chunk overwrote for another; blocks.
     func overwrittenFiles(among outputs: FileTree?, in blobs: BlobStore) -> String? {
         guard let outputs, let log = endOfLog(), !log.overwritten.isEmpty else { return nil }
         let overwritten = Set(log.overwritten)
@@ -47,8 +47,8 @@ struct ChunkResults {
         return log
     }
 
-    /// This much of a log's end has every member's result, even if the chunk was killed.
+    /// How much of a log's end to read to get every member's result, even from a killed chunk.
     ///
-    /// `magpie-chunk` repeats the results at most 16 times their size apart, and they take under 40 KiB.
+    /// The results take under 40 KiB, and `magpie-chunk` repeats them after 16 times their size.
     private static let resultsSizeBytes: UInt64 = 1 << 20
 }

@@ -1,10 +1,10 @@
 import Model
 
-/// Puts a member's entry, index or grid values into the words and variables of an array's command.
+/// Substitutes a member's entry, index or grid values in an array's arguments and environment.
 struct MemberTemplate {
-    /// One member's substituted words and variables.
+    /// One member's substituted arguments and variables.
     struct Edits {
-        /// The words that have a placeholder, by their positions.
+        /// The arguments that had a placeholder, with their positions.
         var words: [(position: Int, text: [UInt8])] = []
         var settings: [String] = []
     }

@@ -7,7 +7,7 @@ struct ClientLibraries {
     private let names: [String]
     private let versions: [String]
 
-    /// How much is read of a library, of the loader's cache, and of a part of the client.
+    /// The read limit for a library, the loader's cache, or a section of the client binary.
     private static let readSizeBytesMax = 4 << 20
     /// The directories that a loader without a cache searches.
     private static let folders = ["/lib", "/usr/lib"].flatMap {

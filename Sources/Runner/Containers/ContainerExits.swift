@@ -31,7 +31,7 @@ struct ContainerExits {
         let isOutOfMemory =
             verdict?.cause.isLackOfMemory ?? processes.ranOutOfMemory(paths, code: code)
         if var usage = processes.usage(of: paths) {
-            // A displaced task will wait until this much memory is free.
+            // A task killed to make room for others will wait for this much free memory.
             if let bytes = verdict?.memoryBytes {
                 usage.memoryPeakBytes =
                     verdict?.cause == .displaced ? bytes : max(bytes, usage.memoryPeakBytes)
@@ -75,7 +75,7 @@ struct ContainerExits {
         tell.yield((paths.id, .noted("some of its output is missing: the node's disk was full")))
     }
 
-    /// Gets the resource verdict on an ended container, and frees its files if it filled the disk.
+    /// Finds why `ResourceWatch` killed a container, and frees its files if it filled the disk.
     ///
     /// - Returns: Why the container was killed; `nil` if it exited by itself.
     private func settleVerdict(on paths: ContainerPaths, code: Int32) -> ResourceWatch.Verdict? {

@@ -35,7 +35,7 @@ struct ContainerJanitor {
         }
     }
 
-    /// Removes all of a container but its log, and hands its `/work` over.
+    /// Removes a container except its log; `KeptWork` may keep its `/work`.
     func remove(_ paths: ContainerPaths) {
         // Without a bundle (as on a repeated removal), assume that the program ran.
         let mayHaveRun = paths.wasStarted || !Files.exists(paths.bundle)
@@ -109,8 +109,7 @@ struct ContainerJanitor {
         Files.remove(configuration.runDirectory)
     }
 
-    /// Creates a rootless node's run directory, and removes those of earlier boots, as a reboot
-    /// does for root's.
+    /// Creates a rootless node's run directory, and removes those of earlier boots.
     ///
     /// - Throws: `RunnerError` if root would orphan a rootless daemon's containers.
     private static func claim(_ configuration: RunnerConfiguration) throws(RunnerError) {

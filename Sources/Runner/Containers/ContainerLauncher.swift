@@ -78,7 +78,7 @@ struct ContainerLauncher {
             try put(under: sandbox, paths)
             try checkReadOnlyMounts(of: pid, plan)
             openStreams(of: pid)
-            // The monitor keeps its end of the report's pipe until it exits.
+            // The monitor holds the report pipe open, so it closes when the container ends.
             if plan.spec.options.network == .outbound { try connect(paths, lifeline: reader) }
             return pid_t(exactly: pid)
         } catch {

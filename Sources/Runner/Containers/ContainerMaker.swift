@@ -58,7 +58,7 @@ struct ContainerMaker {
         } catch let failure as ContainerFailure {
             try planner.devices.checkHooks(after: failure, paths)
             if let end = machineFault(behind: failure, paths) { throw end }
-            // A lost guard kills containers in creation, so the task may run elsewhere.
+            // A guard's death kills containers being created; the task may run elsewhere.
             let guards = launcher.guards
             guard guards.haveKilled(paths, instance) || lossCount != guards[paths].lossCount else {
                 throw failure
@@ -98,7 +98,7 @@ struct ContainerMaker {
     private func machineFault(behind failure: ContainerFailure, _ paths: ContainerPaths) -> (
         any Error
     )? {
-        // Check the quota directory: a limited layer reports only its remaining quota.
+        // Check the layers' directory: a layer with a quota reports only its remaining quota.
         let isDiskFull =
             failure.code == 125 && DiskSpace(of: resources.quota.directory)?.isFull == true
         // If the runtime reports a missing program, the runtime works.

@@ -3,11 +3,11 @@ import Model
 
 struct ContainerPaths: Sendable {
     let id: ContainerID
-    /// Bundle, sockets and marks; below the run directory.
+    /// The directory with the OCI bundle, sockets and marker files; below the run directory.
     let bundle: String
     /// The writable layer.
     let layer: String
-    /// The log's segments.
+    /// The directory of the log's segments.
     var log: String
     var exits: String
     /// The OCI runtime's state directory for the container.
@@ -36,21 +36,21 @@ struct ContainerPaths: Sendable {
     var removedBundle: String { "\(bundle).removed" }
     var configurationFile: String { "\(bundle)/config.json" }
     var rootfs: String { "\(bundle)/rootfs" }
-    /// Where the launcher pins the root file system that a task asked for, below the writable layer.
+    /// Where the launcher bind-mounts the task's root file system, as the overlay's lower layer.
     var lower: String { "\(bundle)/lower" }
-    /// Where the launcher pins a volume, counted from 0.
+    /// Where the launcher bind-mounts a volume, counted from 0.
     func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
-    /// Where the launcher pins one of the node's own files, counted from 0.
+    /// Where the launcher bind-mounts one of the node's own files, counted from 0.
     func ownFile(_ index: Int) -> String { "\(bundle)/file-\(index)" }
     /// The list of a chunk's members; in the layer, since it may be too large for the run directory.
     var memberFile: String { "\(layer)/members" }
-    /// Says how many members share the log, if several do.
+    /// The file with the number of members that share the log, if several do.
     var memberCountMark: String { "\(log)/members" }
     /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
     var work: WorkFolder { WorkFolder(directory: "\(layer)/files", container: self) }
-    /// Where the launcher pins `/work`; exists only if the container has one.
+    /// Where the launcher bind-mounts `/work`; exists only if the container has one.
     var workPin: String { "\(bundle)/work" }
-    /// Made before the runtime is asked to start the program.
+    /// A marker file, created before the runtime is asked to start the program.
     var startedMark: String { "\(bundle)/started" }
     /// The FIFO on which a created container waits to start; the runtime removes it at the start.
     var startGate: String { "\(runtime)/exec.fifo" }
@@ -72,7 +72,7 @@ struct ContainerPaths: Sendable {
     /// The file with the `EndCause`, written before the node ends the container.
     var endCauseFile: String { "\(bundle)/end-cause" }
     var endedMark: String { "\(log)/ended" }
-    /// The digest of the tree that holds the log, once there is one.
+    /// The file with the digest of the log's stored tree, once there is one.
     var storedLogMark: String { "\(log)/stored" }
     var pidFile: String { "\(bundle)/pid" }
     var monitorPidFile: String { "\(bundle)/conmon.pid" }
@@ -121,7 +121,7 @@ struct ContainerPaths: Sendable {
 
     /// The exit code that the monitor recorded, once the program has exited.
     ///
-    /// If a kill ended `parent` during a held exit, the code comes from `heldExitFile` instead.
+    /// If `parent` was killed before it could forward the code, `heldExitFile` supplies it.
     var exitCode: Int32? {
         Files.number(exitFile).map { $0 == 128 + SIGKILL ? Files.number(heldExitFile) ?? $0 : $0 }
     }
@@ -166,7 +166,7 @@ struct ContainerPaths: Sendable {
     /// The `magpie-chunk` that runs the container's only program, if it has one.
     var parent: pid_t? { Files.exists(parentMark) ? firstProcess : nil }
 
-    /// The process that the runtime has made.
+    /// The container's first process, as created by the runtime.
     private var firstProcess: pid_t? {
         Files.number(pidFile).flatMap { sandbox?.contains($0) == true ? $0 : nil }
     }

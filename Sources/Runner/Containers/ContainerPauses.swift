@@ -74,7 +74,7 @@ struct ContainerPauses: Sendable {
 }
 
 extension ContainerPaths {
-    /// Written before each thaw, whether the container is resumed or killed.
+    /// A marker file written before each thaw, whether the container is resumed or killed.
     var thawMark: String { "\(bundle)/thawed" }
     /// Exists if the guard killed the container at a deadline instead of freezing it.
     var killedMark: String { "\(bundle)/killed" }
@@ -88,7 +88,7 @@ extension ContainerPaths {
 
     func markThaw() { try? Files.write(text: "\n", to: thawMark) }
 
-    /// Whether the container is frozen, or was within `span` of `time`, so only looks quiet.
+    /// Whether the container is frozen, or was thawed less than `span` before `time`.
     func wasPaused(within span: Duration, of time: WallTime) -> Bool {
         Cgroups.isFrozen(group) || Files.written(thawMark).map { time - $0 < span } ?? false
     }

@@ -43,7 +43,7 @@ struct ContainerPlanner {
         return plan
     }
 
-    /// Looks up what a spec names on this node.
+    /// Resolves a spec's paths and user on this node.
     func plan(
         _ spec: TaskSpec, devices: DeviceEdits = DeviceEdits(), for id: ContainerID
     ) throws -> ContainerPlan {

@@ -21,7 +21,7 @@ struct ContainerProcesses {
     /// How many milliseconds a kill waits for the program's parent to forward the exit code.
     private static let parentRoundsMax = 1_000
 
-    /// The processes of a container, without the first one of its namespace.
+    /// The processes of a container, without its namespace's init.
     func all(of paths: ContainerPaths) -> [pid_t] {
         guard !cgroups.hold(paths) else { return cgroups.processes(in: paths.group) }
         guard let sandbox = paths.sandbox ?? stray(paths) else { return [] }
@@ -96,7 +96,7 @@ struct ContainerProcesses {
     func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
         // Without its own cgroup, a container would be blamed for others' OOM kills.
         guard code != 0, cgroups.isUsable else { return false }
-        // Members have their own verdicts in the log, unless `magpie-chunk` itself was killed.
+        // A chunk logs its members' OOM kills; only a kill of `magpie-chunk` counts here.
         guard code == 128 + SIGKILL || paths.memberCount == nil else { return false }
         return cgroups.outOfMemoryKills(in: paths.group) > 0
     }
@@ -150,7 +150,7 @@ struct ContainerProcesses {
         sandbox.end()
     }
 
-    /// Kills a container without waiting for its queue or its end; keeps the cause for a later daemon.
+    /// Kills a container at once, bypassing its queue; saves the cause for a restarted daemon.
     func killAtOnce(_ paths: ContainerPaths, because cause: EndCause) {
         guard !Files.exists(paths.exitFile), let sandbox = paths.sandbox else { return }
         // Kill the program first, so that it cannot react to its children's deaths. Kill the rest

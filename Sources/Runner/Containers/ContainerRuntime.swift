@@ -8,9 +8,9 @@ struct ContainerRuntime {
     let processes: ContainerProcesses
     let sealed: SealedRuntime
 
-    /// The launcher's first options.
+    /// The launcher's `--nice` option, if there are no cgroups.
     ///
-    /// Without a cgroup around them, each process of a task competes with the daemon for the CPU.
+    /// Without a cgroup, each process of a task competes with the daemon for the CPU.
     var priorityOptions: [String] { processes.cgroups.isUsable ? [] : ["--nice"] }
 
     /// Options that come before the runtime's command.

@@ -5,9 +5,9 @@ import Model
 ///
 /// Late or repeated events are ignored, so a container is created, started and ended at most once.
 struct ContainerStateMachine {
-    /// What is known of a container that was made.
+    /// A created container's program and guard.
     struct Made: Equatable {
-        /// The program's process; it may have ended before its monitor says so.
+        /// The program's PID; it may have exited before its monitor reports that.
         var program: pid_t?
         /// The guard instance that the container dies with; `nil` if it is not lease-bound.
         var guardInstance: Guard.Instance?

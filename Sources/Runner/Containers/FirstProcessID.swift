@@ -8,9 +8,9 @@ struct FirstProcessID {
     /// The position in the kernel's PID range, in units of 2⁻³²; never 0 (the kernel's default).
     let fraction: UInt32
 
-    /// Offsets a chunk by its bit-reversed number, which halves the largest remaining gap.
+    /// Offsets a chunk's PIDs by its bit-reversed number, which halves the largest remaining gap.
     ///
-    /// So any number of chunks lie at least half as far apart as they would if evenly spread.
+    /// For any chunk count, the gaps are at least half those of an even spread.
     init(of task: TaskID, chunk: ChunkSpec?) {
         let start = UInt32(truncatingIfNeeded: (chunk?.array ?? task).encoded.fnv1a() >> 16)
         let offset = (0..<32).reduce(0 as UInt32) {

@@ -55,8 +55,8 @@ final class Guard: @unchecked Sendable {
     /// Sends the guard the `wanted` deadline for all lease-bound containers.
     func arm() {
         lock.withLock {
-            // Reconnect to a slow guard at once, or it exits with its last container and seems to
-            // have killed it. Without a guard there are no containers; `open` arms the next.
+            // Reconnect at once after a timeout, or the guard exits with its last container and
+            // seems to have killed it. If there is no guard, `open` arms the next one.
             for _ in 0..<2 where connection >= 0 || reach() {
                 if (try? armAsWanted()) != nil { return }
             }
@@ -228,7 +228,7 @@ final class Guard: @unchecked Sendable {
 
 /// One container's PID namespace and its init process, whose death kills all the others.
 struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
-    /// The first process, as the host sees it.
+    /// The PID of the namespace's init, as the host sees it.
     let process: pid_t
     /// The namespace's inode, which guards against PID reuse.
     let namespace: UInt64
@@ -260,7 +260,7 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
         }
     }
 
-    /// Whether the process is still the first one of its namespace.
+    /// Whether the namespace's init is still running.
     var isAlive: Bool { contains(process) }
 
     /// Whether a process lives in this namespace.

@@ -37,7 +37,7 @@ struct Guards: Sendable {
 
     /// Whether a container died with this guard instance, or was killed by it.
     func haveKilled(_ paths: ContainerPaths, _ instance: Guard.Instance?) -> Bool {
-        // Ping first: the guard writes `killedMark` before it replies.
+        // `hasLost` goes first: the guard writes `killedMark` before it replies.
         self[paths].hasLost(instance) || Files.exists(paths.killedMark)
     }
 

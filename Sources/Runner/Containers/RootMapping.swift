@@ -64,7 +64,8 @@ extension TaskSpec {
     /// Whether the task mounts files of its node; valid only before its image is resolved.
     package var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
 
-    /// The account that container root maps to; `nil` with host files (the task runs as it).
+    /// The account that container root maps to; `nil` with host files, where the task runs as that
+    /// user.
     package var rootAccount: UnixAccount? {
         options.network == .host && !usesHostFiles ? account : nil
     }

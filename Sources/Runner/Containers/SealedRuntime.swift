@@ -38,7 +38,7 @@ final class SealedRuntime: @unchecked Sendable {
             let copy = Descriptor(magpie_sealed_file("crun", program, program.count))
         else { return nil }
         let path = "/proc/\(Files.linkTarget("/proc/self") ?? "")/fd/\(copy.number)"
-        // The kernel or a security module may forbid executing it.
+        // The kernel or a security module may forbid executing the copy.
         guard (try? RuntimeVersion(of: runtime, copy: path))?.name == "crun" else { return nil }
         copies.append(copy)
         return path

@@ -8,11 +8,11 @@ extension BundleWriter {
         var mounts = plan.devices.mounts
         for (index, mount) in mounts.enumerated()
         where mount.options.contains("ro") && mount.isBind && Files.isDirectory(mount.source) {
-            // What is mounted below it must be read-only too.
+            // Make submounts read-only too.
             mounts[index].options += ["rro", "rprivate"]
         }
         guard hasUserNamespace(plan.spec) else { return mounts }
-        // The runtime would bind them too, but would use the container path as the source.
+        // Bind the device nodes here: the runtime would use the container path as the source.
         return mounts
             + plan.devices.nodes.enumerated().map { index, node in
                 let isOwn = plan.spec.options.hasUserNamespace
@@ -91,7 +91,7 @@ extension BundleWriter {
         _ list: [CDISpec.Hook], _ paths: ContainerPaths, to document: inout OCIConfiguration
     ) {
         var hooks = Dictionary(grouping: list, by: \.stage).mapValues { $0.map(\.call) }
-        // These hooks write to the root, which crun makes read-only first; remount it last.
+        // `createContainer` hooks write to the root, so make it read-only only after them.
         if document.root.readonly, hooks["createContainer"] != nil, !configuration.isRunc,
             let mount = Programs.locate("mount", in: ["/usr/bin", "/bin"])
         {
@@ -126,9 +126,10 @@ extension BundleWriter {
         }
     }
 
-    /// What a user should know about the task's devices.
+    /// Returns notes for the user about the task's devices.
     ///
-    /// - Throws: `ContainerFailure` when a device node must be mounted, and the host has no file for it.
+    /// - Throws: `ContainerFailure` when a device node must be mounted, and the host has no file
+    ///   for it.
     func checkDevices(_ plan: ContainerPlan) throws(ContainerFailure) -> [String] {
         let devices = plan.devices
         var notes: [String] = []

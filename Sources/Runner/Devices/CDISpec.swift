@@ -81,7 +81,7 @@ struct CDISpec: Sendable {
         devices = cards.map { ($0.name, Edits(nodes: [Node("/dev/nvidia\($0.minor)")])) }
     }
 
-    /// The resource that its devices count as: the class of its kind.
+    /// The resource name of the spec's devices: the CLASS part of `kind`.
     var resource: String { kind.drop { $0 != "/" }.dropFirst().lowercased() }
 
     private static func ignored(inEdits edits: SpecValue) throws(RunnerError) -> [String] {

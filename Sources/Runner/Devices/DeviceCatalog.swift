@@ -76,7 +76,7 @@ package struct DeviceCatalog: Sendable {
         }
     }
 
-    /// Drops NVIDIA cards missing from `roll`; `fillsIn` adds its cards if no spec has GPUs.
+    /// Drops NVIDIA cards not in `roll`; with `fillsIn`, adds those in it if no spec has GPUs.
     package mutating func apply(_ roll: GPUCensus.Roll, fillsIn: Bool) {
         problems += roll.problems
         entries.removeAll { $0.minor.map { roll.usable[$0] == nil } ?? false }
@@ -168,7 +168,7 @@ package struct DeviceCatalog: Sendable {
                 entry.paths[node.identity] = node.description.path
             }
             let own = Set(entry.paths.keys)
-            // Under WSL the only node is among the edits for all devices.
+            // Under WSL the only device node is in the spec's shared edits.
             let hasOneDevice = entry.spec.devices.allSatisfy { device in
                 device.edits.nodes.allSatisfy { node in
                     entry.spec.edits.nodes.contains {

@@ -96,7 +96,7 @@ final class DeviceClaims: @unchecked Sendable {
         return record.devices(in: inventory)
     }
 
-    /// Has the runtime run the `poststop` hooks now, and not when the next task has the devices.
+    /// Runs the `poststop` hooks now, before the next task gets the devices.
     func clean(_ paths: ContainerPaths) {
         if record(of: paths)?.hasCleanup == true { runtime.destroy(paths) }
     }

@@ -91,10 +91,10 @@ struct DeviceEdits {
         environment.isEmpty ? image : BundleWriter.merge(image, environment + user)
     }
 
-    /// Adds the mounts to a root file system, and drops what would write to the host's directories in it.
+    /// Adds the mounts to `tree`, dropping edits that would write to read-only host directories.
     ///
-    /// A task without an image has the host's `/usr` read-only. The driver's libraries and their links
-    /// are there already, and its `/etc` has the host's library cache.
+    /// A task without an image has the host's `/usr` read-only. The driver's libraries and their
+    /// links are there already, and its `/etc` has the host's library cache.
     mutating func fit(into tree: inout RootTree) {
         let root = tree
         func isReadOnly(_ path: String) -> Bool {

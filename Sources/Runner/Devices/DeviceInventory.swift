@@ -19,8 +19,8 @@ package struct DeviceInventory: Sendable {
 
     /// Offers all GPUs, and the devices of other classes that the operator has named.
     ///
-    /// A count for a resource with devices limits how many are offered. Without devices it is a plain
-    /// count, except for GPUs whose spec may be the one that was skipped, or is yet to be written.
+    /// A count limits how many of a resource's devices are offered. A resource without devices is
+    /// only counted, except GPUs when a spec is unreadable or still expected.
     package init(
         _ catalog: DeviceCatalog, counts wanted: [String: UInt32], expectsGPUSpec: Bool = false
     ) {
@@ -48,7 +48,7 @@ package struct DeviceInventory: Sendable {
         warnings += Self.warnings(about: offered)
         let gpus = offered.filter { $0.spec.resource == gpu }
         if catalog.isFromDriver, !gpus.isEmpty { faults = [MachineFault(.gpuSpecMissing)] }
-        // One broken GPU among working ones is no fault: its task moves on to the next.
+        // Report a fault only if all GPUs are broken; otherwise a task tries the next GPU.
         if let first = gpus.first, gpus.allSatisfy({ (try? DeviceEdits(for: [$0])) == nil }) {
             faults = [MachineFault(.gpuSpecOutdated, first.file)]
         }

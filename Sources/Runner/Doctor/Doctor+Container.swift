@@ -7,7 +7,7 @@ extension Doctor {
     /// What the container prints when all is well.
     private static let success = "a container ran, and its read-only mounts are read-only"
 
-    /// `test -w` fails on a read-only mount even for root, and changes nothing in `/usr`.
+    /// The trial's script; `test -w` detects a read-only mount even for root, without writing.
     private static let script = """
         if test -w /usr; then echo "/usr is writable in a container"; exit 1; fi
         if (: > /mnt/probe) 2>/dev/null; then echo "a read-only volume is writable"; exit 1; fi
@@ -18,7 +18,7 @@ extension Doctor {
     private static let networkSuccess =
         "a container got a default route, with link-local addresses blocked"
 
-    /// Reads the routing table, and sends nothing.
+    /// The network trial's script, which reads the routing table and sends nothing.
     private static let networkScript = """
         routes=$(cat /proc/net/route)
         case $routes in *tap0?00000000*) ;; *) echo "a container has no default route"; exit 1;; esac

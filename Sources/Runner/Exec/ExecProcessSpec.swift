@@ -50,7 +50,7 @@ struct ExecProcessSpec {
         let environment = BundleWriter.merge(
             ThreadCounts.yielding(settings, to: added, annotated: threads), added)
         let place = program.workingDirectory ?? directory
-        // An image may start its program below a directory that is closed to the account.
+        // The account may lack access to the task's own working directory; allow that one.
         let isTasksOwn = account != nil && Files.linkTarget("/proc/\(process)/cwd") == place
         guard place.hasPrefix("/"), isTasksOwn || tree.entry(place)?.isDirectory == true else {
             throw RunnerError("the working directory \(place) is not a directory in the container")

@@ -20,7 +20,7 @@ final class ExecSessions: @unchecked Sendable {
     private let lock = NSLock()
     private var sessions: [ExecSessionKey: OpenSession] = [:]
     private var inputs: [ContainerID: SessionPump] = [:]
-    /// Starts at random to avoid reuse: an earlier daemon's runtime may still write its files.
+    /// The last session number; starts at random, as an earlier daemon's files may be in use.
     private var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
 
     init(runtime: ContainerRuntime, isRunning: @escaping @Sendable (ContainerID) -> Bool) {

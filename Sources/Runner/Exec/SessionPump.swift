@@ -24,12 +24,12 @@ protocol SessionEndpoint: AnyObject {
 final class SessionPump: @unchecked Sendable {
     typealias Answer = @Sendable (ExecSessionReply) -> Void
 
-    /// The program-side descriptors; each closes once it is neither input nor output.
+    /// The program-side descriptors; each is closed once neither input nor output uses it.
     struct Ends {
         /// Where input goes.
         var input: Descriptor?
         var inputKind = InputKind.pipe
-        /// The output descriptors; output without a stream is discarded.
+        /// The output descriptors; output whose `stream` is `nil` is discarded.
         var outputs: [(descriptor: Descriptor, stream: LogStream?)] = []
         /// Becomes readable when the program has ended.
         var witness: Descriptor?

@@ -9,7 +9,7 @@ struct LeftoverNotes {
 
     /// Whether the program had exited when the container was asked to stop.
     private(set) var hasExitedBeforeStop = false
-    /// A file that a process was writing when it was killed, as the container names it; empty for none.
+    /// The container path of a file that a killed process was writing; empty for none.
     private(set) var writtenFile: String?
     /// The files that processes still had open for writing when a stop ended them with the program.
     private(set) var openFiles: [[UInt8]] = []
@@ -34,7 +34,7 @@ struct LeftoverNotes {
         }
     }
 
-    /// Names the members without a result, if others of the chunk have one.
+    /// A list of `idleMembers` for a message; `nil` if there are none.
     var membersWithoutResult: String? {
         guard !idleMembers.isEmpty else { return nil }
         let names = idleMembers.prefix(Self.namedMembersMax).map { "\($0)" }

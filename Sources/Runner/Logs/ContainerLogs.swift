@@ -45,7 +45,7 @@ struct ContainerLogs {
             begin = chunk.begin
             let isWaitOver = clock.now >= end || Task.isCancelled
             if !chunk.entries.isEmpty || chunk.isEnd || isWaitOver { return chunk }
-            // The first read fixes a start that was relative to the log's end.
+            // Once read, a start relative to the log's end becomes a fixed cursor.
             if case .newest = start {
                 start = .newest(after: chunk.next)
             } else {
@@ -68,7 +68,7 @@ struct ContainerLogs {
     private func isOver(_ id: ContainerID) -> Bool {
         let lifecycle = lifecycle(id)
         if lifecycle.isPastCreation { return lifecycle.isOver }
-        // A bundle is created before its log, so a missing one means a removal or a reboot.
+        // The bundle is created first, so a log without one means a removal or a reboot.
         let paths = ContainerPaths(id, configuration)
         return Files.exists(paths.log) && !Files.exists(paths.bundle)
     }

@@ -24,7 +24,7 @@ final class EndedLogs: Sendable {
             guard let ended = Files.written(paths.endedMark) ?? Files.written(paths.log) else {
                 return nil
             }
-            // Anything beyond the usual size is trimmed once it has been read.
+            // Count at most the usual size: the excess is trimmed once it has been read.
             let usual = configuration.logSizeBytesMax(memberCount: paths.memberCount)
             let size = min(LogReader(directory: paths.log).sizeBytes, usual)
             return LogExpiry.Log(
@@ -56,7 +56,7 @@ final class EndedLogs: Sendable {
             guard Files.exists(paths.log) else { return nil }
             var log = log
             if !isRead(log.id) {
-                // The store may have dropped the tree since.
+                // Check again that the log is stored: its tree may have been dropped.
                 if !log.isRedundant
                     || (log.sizeBytes == 0 ? empty.add(log.id) : packer.isStored(paths))
                 {

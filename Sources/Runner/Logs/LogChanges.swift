@@ -3,7 +3,7 @@ import Model
 
 /// Lets readers of a log sleep until something was written into it.
 final class LogChanges: Sendable {
-    /// Changes are counted, so that one between a read and the wait is not missed.
+    /// Change counts per log, so that a change between a read and the wait is not missed.
     private struct State {
         var counts: [ContainerID: UInt64] = [:]
         var waiters: [ContainerID: [UInt64: CheckedContinuation<Void, Never>]] = [:]

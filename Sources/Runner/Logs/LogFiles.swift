@@ -23,7 +23,7 @@ extension LogFile {
     func firstRecord(from offset: UInt64) -> UInt64 {
         guard read(offset: offset, limit: 1) == [0] else { return offset }
         var place = offset
-        // The disk's blocks at both edges of a hole count as data, and hold zeros.
+        // Partial disk blocks at a hole's edges count as data but hold zeros; skip them too.
         while true {
             place = dataOffset(from: place)
             guard let block = read(offset: place, limit: LogReader.blockSizeBytes), !block.isEmpty

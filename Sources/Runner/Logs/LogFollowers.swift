@@ -29,7 +29,7 @@ struct LogFollowers {
 
     /// Adds a placeholder reader when a program or the daemon starts, since readers connect then.
     ///
-    /// `isAwaited` means that no reader is known to exist.
+    /// `isAwaited` means that the reader may never connect.
     mutating func expect(
         in id: ContainerID, at now: ContinuousClock.Instant, isAwaited: Bool = false
     ) {
@@ -43,7 +43,7 @@ struct LogFollowers {
         at now: ContinuousClock.Instant
     ) {
         switch start {
-        // Reads for a log copy need only the newest output.
+        // Don't track reads for a log copy: they need only the newest output.
         case .newest: return
         case .lastLines: break
         case .at(let place):

@@ -5,14 +5,14 @@ import Glibc
 /// The segment ends at the gap, and the next number is skipped. That needs no disk block, is stored and
 /// copied with the log, and readers of every version report a missing segment.
 enum LogGap {
-    /// No more gaps are marked from this many segments on; earlier ones are still reported.
+    /// The segment count at which new gaps are no longer marked; earlier ones are still reported.
     private static let segmentsMax = 1 << 14
     /// On a full disk, the kernel truncates a write at a multiple of this, in bytes.
     private static let pageSizeBytes = 4_096
     /// The pattern of a record's leading timestamp, with `0` for any digit.
     private static let timeShape = Array("0000-00-00T00:00:00.000000000".utf8)
 
-    /// Whether nothing was written since the last gap, or no more gaps are marked.
+    /// Whether the log already ends in a gap marker, or has too many segments for another.
     static func isMarked(in reader: LogReader) -> Bool {
         let rotated = reader.segments.rotated
         guard let last = rotated.last else { return false }
@@ -20,7 +20,7 @@ enum LogGap {
             || reader.files.size(of: "log.\(last)") == 1 && reader.files.size(of: "log") ?? 0 == 0
     }
 
-    /// Renames the current segment, and skips a number; returns whether it did.
+    /// Marks a gap: rotates the current segment, and skips a number; returns whether it did.
     static func mark(in directory: String, after segment: UInt32) -> Bool {
         // A one-byte sparse file, so that a log with only a gap is not empty.
         let spare = "\(directory)/gap"

@@ -32,7 +32,7 @@ struct LogHead {
     static let sizeBytesMax: UInt64 = 1 << 20
     /// A note is padded to this size, so that it can be rewritten in place during a read.
     private static let noteSizeBytes = 256
-    /// A hole must end at this multiple of its start offset, or later.
+    /// A hole's end offset must be at least this many times its start offset.
     ///
     /// Versions up to 0.5.0 find a stored hole's end by bisecting the whole segment, and must not
     /// land before the hole.
@@ -41,7 +41,7 @@ struct LogHead {
 
     /// How much of the log's head is kept.
     let sizeBytes: UInt64
-    /// Whether a chunk's members share the log; each then reports its own loss, not the note.
+    /// Whether a chunk's members share the log; each reports its own loss, so the note has no text.
     private let isShared: Bool
 
     init(segmentSizeBytes: UInt64, isShared: Bool) {
@@ -96,7 +96,7 @@ struct LogHead {
         return Note(offset: UInt64(offset), time: time(of: bytes[offset...]), removedBytes: count)
     }
 
-    /// A note after the last whole line that fits, or within a line that is too long.
+    /// Places a note after the last whole line that fits, or within a line that is too long.
     private func newNote(in bytes: [UInt8], segmentSizeBytes size: UInt64) -> Note? {
         let room = Int(min(sizeBytes, size / Self.holeFactor)) - 2 * Self.noteSizeBytes
         let window = bytes.prefix(max(room, 0)).suffix(LogReader.blockSizeBytes)

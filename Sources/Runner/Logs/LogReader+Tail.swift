@@ -39,7 +39,7 @@ extension LogReader {
     }
 
     private func recordBegin(in name: String, notBefore offset: UInt64) -> UInt64 {
-        // One byte earlier: a record may begin right here.
+        // Start one byte early, in case a record begins exactly at `offset`.
         let begin = offset > 0 ? offset - 1 : 0
         let block = files.open(name)?.read(offset: begin, limit: LogReader.blockSizeBytes)
         guard offset > 0, let end = block?.firstIndex(of: UInt8(ascii: "\n")) else {

@@ -27,7 +27,7 @@ package final class StoredLogs: Sendable {
 
 /// The segments of one stored log, for the duration of one read.
 private final class LogTree: LogFiles {
-    /// The most segments of a log: 1 GiB of unread output in segments of the smallest size.
+    /// The most segments in a log; enough for 1 GiB of unread output at the smallest size.
     private static let segmentsMax: UInt64 = 1 << 15
 
     private let reader: TreeReader
@@ -60,7 +60,7 @@ private final class LogTree: LogFiles {
         sizes[name].map { Segment(tree: self, name: name, sizeBytes: $0) }
     }
 
-    /// The window of a segment that begins at an offset.
+    /// Reads the cacheable part of a segment that begins at `offset`.
     private func window(of name: String, at offset: UInt64) -> [UInt8]? {
         let key = LogWindows.Key(tree: manifest.tree.digest, name: name, offset: offset)
         if let bytes = windows.bytes(for: key) { return bytes }

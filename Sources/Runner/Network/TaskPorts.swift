@@ -30,8 +30,8 @@ struct TaskPorts: Sendable {
 
     /// Makes a socket in the container's network namespace.
     ///
-    /// On the host's network, loopback has the node's own services and other users' tasks too. So there
-    /// the listener must be one that a process of this container holds.
+    /// On the host network, other services and tasks share the loopback, so the listener must
+    /// belong to a process of this container.
     private func makeSocket(
         for address: LoopbackAddress, _ port: UInt16, in paths: ContainerPaths
     ) -> Result<Int32, ForwardReply> {
@@ -70,7 +70,7 @@ struct TaskPorts: Sendable {
     {
         let deadline = ContinuousClock.now + acceptWaitMax
         var pause = Duration.milliseconds(1)
-        // On loopback the second call has the result, unless the listener's backlog is full.
+        // On loopback a second `connect` returns the result, unless the backlog is full.
         var code = address.connect(socket, to: port)
         if code == EINPROGRESS { code = address.connect(socket, to: port) }
         while code == EALREADY, .now < deadline, (try? await Task.sleep(for: pause)) != nil {

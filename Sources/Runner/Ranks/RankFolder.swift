@@ -81,7 +81,7 @@ package struct RankFolder: Sendable {
 }
 
 extension ExecProgram {
-    /// A shell command whose children outlive its session and the daemon, as MPI's daemons must.
+    /// Runs a shell command whose children outlive the session and our daemon, as MPI needs.
     package init(remoteShellCommand command: String) {
         let unmarked = #"unset \#(ExecSession.mark); exec /bin/sh -c "$1""#
         self.init(command: ["/bin/sh", "-c", unmarked, "sh", command])

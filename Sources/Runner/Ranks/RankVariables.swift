@@ -8,7 +8,7 @@ struct RankVariables {
 
     private var roster: Roster { rank.hosts.roster }
 
-    /// The `NAME=VALUE` settings for a spec that has its image's and its user's variables.
+    /// The `NAME=VALUE` settings to add; `spec` must already have its image and user variables.
     func settings(for spec: TaskSpec) -> [String] {
         let given = Set(spec.environment.map { String($0.prefix { $0 != "=" }) })
         var all = own + torch + interfaces

@@ -28,7 +28,7 @@ struct ContainerResources {
         peaks.begin(paths)
     }
 
-    /// Counts and watches a container of an earlier daemon.
+    /// Registers the resources of an earlier daemon's container, and watches it.
     func adopt(_ paths: ContainerPaths) {
         tasks.adopt(paths)
         watch?.begin(paths, isAdopted: true)

@@ -52,7 +52,7 @@ struct DiskLedger {
             || free >= comfortable && free <= baselineFree / 4 * 3
     }
 
-    /// Whether to rebase after finding no culprit: the measurement was due, and no shortage began.
+    /// Whether to reset the baseline: a measurement was due, and space did not become short.
     func isSettled(before: UInt64, after: UInt64) -> Bool {
         isDue(free: before) && (before < comfortable || after >= comfortable)
     }

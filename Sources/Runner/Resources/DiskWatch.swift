@@ -72,7 +72,7 @@ final class DiskWatch: Sendable {
         }
     }
 
-    /// Resets the baseline to the free space before the writers, which are all new, started.
+    /// Resets the baseline to the free space from before any of `writers` started.
     private func begin(with writers: [ContainerID: Writer], _ state: inout State) {
         // Adopted containers may have written already; a baseline of 0 forces a survey.
         let isAdopted = writers.values.contains { $0.spaceAtStart == nil }

@@ -83,7 +83,7 @@ final class MemoryWatch: Sendable {
         var uses: [(id: ContainerID, bytes: UInt64, isInProcesses: Bool)] = []
         for (id, paths) in tasks {
             if let ended = known[id]?.memberEnded {
-                // `magpie-chunk` itself stays.
+                // The member is gone when only one process, `magpie-chunk`, remains.
                 if ended.processes.intersection(cgroups.processes(in: paths.sharedGroup)).count <= 1
                 {
                     known[id]?.memberEnded = nil
@@ -121,18 +121,19 @@ final class MemoryWatch: Sendable {
 
     /// Whether a task ran out of memory only because its node was overcommitted; all in bytes.
     ///
-    /// Other tasks must use a third of the memory, or have grown by an eighth of `used`. Otherwise
-    /// a runaway task would wait for every small neighbor to end, only to fail then.
+    /// `others` must be at least half of `used`, or have grown by an eighth of it. Otherwise a
+    /// runaway task would wait for every small neighbor to end, only to fail then.
     static func isCrowdedOut(using used: UInt64, others: UInt64, atStart: UInt64, capacity: UInt64)
         -> Bool
     {
         used < capacity && (others >= used / 2 || others - min(others, atStart) >= used / 8)
     }
 
-    /// Whether the shared cgroup's largest task fails or is displaced by tasks with `--memory`.
+    /// Why the shared cgroup's largest task is killed: `.outOfMemory` or `.displaced`.
     ///
-    /// It is displaced if it would fit without them, and they either use more than it does or have
-    /// grown into its memory. Slight growth beside a runaway task does not count. All in bytes.
+    /// It is displaced if it would fit without the `--memory` tasks, and they use more than it does
+    /// or have grown into its memory. Slight growth beside a runaway task does not count. All in
+    /// bytes.
     static func cause(
         forUsing used: UInt64, ofShared shared: UInt64, named: UInt64, namedAtStart: UInt64,
         capacity: UInt64

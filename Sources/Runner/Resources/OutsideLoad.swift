@@ -45,7 +45,7 @@ package struct OutsideLoad: Sendable {
         return lasting < Self.coresMin ? 0 : lasting / Double(rows.count)
     }
 
-    /// Source: proc_pid_stat(5), fields 4, 14 to 17, and 39.
+    /// Outside processes' CPU ticks; source: proc_pid_stat(5), fields 4, 14 to 17, and 39.
     private static func outsiders(on processors: Set<Int>) -> [pid_t: UInt64] {
         var (parents, used, ours) = ([pid_t: pid_t](), [pid_t: UInt64](), Set([getpid()]))
         for id in Files.names(in: "/proc").compactMap({ pid_t($0) }) {

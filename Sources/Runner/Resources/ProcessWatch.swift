@@ -38,7 +38,7 @@ struct ProcessWatch: Sendable {
         return "--pids is lowered to \(share), the most that one task may have on this node"
     }
 
-    /// Picks the task with most processes at 7/8 of the limit, before others fail to fork.
+    /// Once 7/8 of the limit is used, picks the task with most processes, before forks fail.
     func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: ContainerID?, next: Duration) {
         let (count, threshold) = (cgroups.processCount(of: nodeGroup) ?? 0, countMax / 8 * 7)
         let next = Duration.lasting(

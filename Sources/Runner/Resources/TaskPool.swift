@@ -49,7 +49,7 @@ final class TaskPool: @unchecked Sendable {
         headroomBytes = max(128 << 20, (capacity?.memoryBytes ?? 0) / 8)
         nodeGroup = configuration.nodeGroup
         sharedGroup = configuration.sharedGroup
-        // On v1, a lower quota from an earlier daemon would make the kernel refuse a task's own.
+        // Reset an earlier daemon's quota: v1 refuses a task's quota above its parent's.
         limitCPU()
     }
 
@@ -101,7 +101,7 @@ final class TaskPool: @unchecked Sendable {
         }
     }
 
-    /// Counts a running container of an earlier daemon, by the limits that the kernel has for it.
+    /// Registers an earlier daemon's running container, reading its limits from its cgroup.
     func adopt(_ paths: ContainerPaths) {
         guard cgroups.isUsable else { return }
         lock.withLock {
@@ -135,7 +135,7 @@ final class TaskPool: @unchecked Sendable {
         cgroups.setCPULimit(millis: wanted, of: nodeGroup)
     }
 
-    /// The shared cgroup competes for CPU as one, so it gets the sum of its members' weights.
+    /// Sets the shared cgroup's CPU weight to the sum of its tasks' weights.
     private func weighSharedGroup() {
         guard !weights.isEmpty else { return }
         cgroups.setCPUWeight(weights.values.reduce(0, &+), of: sharedGroup)
@@ -166,7 +166,7 @@ final class TaskPool: @unchecked Sendable {
         // An empty group needs no limit, and lowering it would only drop useful cache.
         guard capacity != nil, !weights.isEmpty else { return }
         let current = cgroups.memoryLimit(of: sharedGroup) ?? .max
-        // v1 refuses a limit below the use, but v2 would kill a process to meet it.
+        // Never lower the limit below current use: v2 would kill a process; v1 refuses.
         let limit = max(
             division.sharedAllowance + headroomBytes,
             min(current, division.sharedUse + headroomBytes))

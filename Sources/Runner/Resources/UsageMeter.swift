@@ -7,13 +7,13 @@ final class UsageMeter: @unchecked Sendable {
     /// A container's counters at one moment.
     struct Reading {
         var cpuMicroseconds: UInt64 = 0
-        /// Without reclaimable cache.
+        /// The memory in use, without reclaimable cache.
         var memoryBytes: UInt64 = 0
     }
 
     private let lock = NSLock()
     private var previous: [ContainerID: (time: ContinuousClock.Instant, cpu: UInt64)] = [:]
-    /// Taken while all containers are measured, so that a slow measurement does not pile up.
+    /// Held during a measurement of all containers, so that slow ones do not pile up.
     private let measuring = DispatchSemaphore(value: 1)
 
     /// A rate is taken over at least this long, so that a program's start-up does not count as load.

@@ -81,7 +81,7 @@ final class HostRootfs: @unchecked Sendable {
             try makeDirectories(in: path)
             var copy = EtcCopy(host: host, destination: path)
             try copy.add(listed: EtcAllowlist.paths(on: host), linked: linked)
-            // Some programs need `resolv.conf` even without a network; other tasks get their own.
+            // Tasks without a network keep this empty `resolv.conf`; some programs need one.
             let omissions = Array(copy.omissions.map { $0 + "\n" }.joined().utf8)
             for (file, content) in [("/etc/resolv.conf", []), (Self.omissionsPath, omissions)] {
                 try Files.write(content, to: path + file)

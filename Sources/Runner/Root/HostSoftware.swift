@@ -64,7 +64,7 @@ package struct HostSoftware: Sendable {
             !binds.contains(where: { real.hasPrefix($0 + "/") }),
             Self.isPublic(Files.path(names.dropLast()), below: "")
         else { return nil }
-        // Top-level folders other than `/opt` may hold more than software.
+        // Suggest all of `/opt`, but no other top-level folder: it may hold more than software.
         let folder =
             names[0] == "opt"
             ? "/opt" : Files.path(names.dropLast(names[names.count - 2] == "bin" ? 2 : 1))

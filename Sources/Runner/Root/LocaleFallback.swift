@@ -6,7 +6,7 @@ import Model
 enum LocaleFallback {
     private static let fallback = "C.UTF-8"
     private static let folder = "/usr/lib/locale"
-    /// How much of `locale-archive` is searched; its names follow a table of initially 11 KiB.
+    /// How much of `locale-archive` is searched; locale names start after about 11 KiB.
     private static let archiveStartSizeBytes = 256 << 10
 
     /// Changes the plan's variables; returns the first locale that is missing.

@@ -136,7 +136,7 @@ struct RootTree {
             guard let place = resolve(wanted).flatMap(place(of:)) else { return nil }
             (base, rest) = (place.base, Files.path(place.rest))
         }
-        // Try both identities: only root can open the node's folders, and only the user NFS.
+        // Try both identities: the node's folders need root, and NFS needs the user.
         let host = HostPaths(account: account)
         func openBase(_ flags: Int32) -> Descriptor? {
             Descriptor(path: base, flags) ?? host.open(base, flags)

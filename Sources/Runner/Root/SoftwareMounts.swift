@@ -131,7 +131,7 @@ struct SoftwareMounts {
         extended.sort { $0.count < $1.count }
     }
 
-    /// What is mounted over each of the `extended` directories.
+    /// The overlay for each of the `extended` directories.
     func extensions(_ paths: ContainerPaths) -> [Stack] {
         extended.enumerated().map {
             Stack(target: $1, layers: ["\(paths.layer)/added-\($0)", Files.path($1)])
@@ -173,7 +173,7 @@ struct SoftwareMounts {
 }
 
 extension ContainerPlan {
-    /// The extended directories and then the installed folders, and where the launcher pins each.
+    /// The overlays of extended directories, then of installed folders, with their mount points.
     func stacks(_ paths: ContainerPaths) -> [(stack: SoftwareMounts.Stack, pin: String)] {
         (software.extensions(paths) + software.folders).enumerated().map {
             ($1, "\(paths.bundle)/stack-\($0)")

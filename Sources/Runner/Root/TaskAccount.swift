@@ -10,9 +10,9 @@ struct TaskAccount {
     /// The new content of `/etc/group`; `nil` when the existing file will do.
     let group: [UInt8]?
 
-    /// Looks `USER[:GROUP]` up in a tree; `nil` stands for root.
+    /// Looks up `USER[:GROUP]` in a root file system; `nil` means root.
     ///
-    /// The tree's account overrides it.
+    /// `tree.account`, if set, overrides `wanted`.
     ///
     /// - Throws: `RunnerError` for a name that the tree does not know.
     init(_ wanted: String?, in tree: RootTree) throws(RunnerError) {
@@ -27,7 +27,7 @@ struct TaskAccount {
         } else if let wanted {
             user = try tree.user(wanted)
         }
-        // A directory service may know a user whom no file lists.
+        // The user may exist only in a directory service such as LDAP.
         let known = tree.account.flatMap { NameService.user($0.user) }
         let name = known?.name ?? (user.user == 0 ? "root" : "user\(user.user)")
         let home = known?.home ?? (user.user == 0 ? "/root" : "/home/\(name)")
@@ -44,7 +44,7 @@ struct TaskAccount {
         self.user = user
     }
 
-    /// A file's content with a line for each ID that it lacks; `nil` when it lacks none, or is too large.
+    /// A passwd or group file with missing `ids` appended; `nil` if complete or too large.
     private static func adding(
         _ ids: [UInt32], to file: String, in tree: RootTree, line: (UInt32) -> String
     ) -> [UInt8]? {

@@ -39,7 +39,7 @@ enum RootlessSetup {
                 return "install newuidmap and newgidmap with: apt-get install uidmap"
             }
             if name == nil { return "add an entry for UID \(user) to /etc/passwd" }
-            // Unlike usermod, this also works for a user of a directory service.
+            // Append to the files directly: usermod fails for a directory-service user.
             let ends = (subordinateUsers + "\n" + subordinateGroups).split(
                 whereSeparator: \.isNewline
             ).map {

@@ -36,7 +36,7 @@ extension ContainerPlan {
 
     private var slash: UInt8 { UInt8(ascii: "/") }
 
-    /// Whether the container has what the first word of the command names.
+    /// Whether the command's first word names a program or path in the container.
     private func finds(_ word: String, asProgram: Bool) -> Bool {
         let directory = spec.workingDirectory ?? "/"
         guard asProgram else {

@@ -163,7 +163,7 @@ struct ContainerWork {
         let staged = try inputs.perform("prepare the chunk's members", paths) {
             try chunks.stage(chunk, plan, paths)
         }
-        // `magpie-chunk` reports a missing program by itself.
+        // Check only a directly run member's program; `magpie-chunk` reports a missing one.
         guard plan.hasEntryAsProgram, staged.ownFiles.count == plan.ownFiles.count else {
             return staged
         }

@@ -7,7 +7,7 @@ struct ImportUnpacker {
     private let layers: LayeredUnpacker
     private var omittedMemberCount = 0
     private var overwritten: String?
-    /// What ignore rules have kept out of a parent's checkpoint.
+    /// A notice of the files that ignore rules kept out of a parent's checkpoint.
     private var ignored: String?
 
     /// The parents' unchanged uploads, unpacked last and only where no result has the path.
@@ -18,7 +18,7 @@ struct ImportUnpacker {
     private var outdated: Set<TreePath> = []
     /// The `outdated` paths that another parent or the task's own upload has.
     private var leftOut: Set<TreePath> = []
-    /// Uploads deleted by a `--delete` parent: the task's own, and all that end up missing.
+    /// The uploads that a `--delete` parent deleted: this task's `own`, and all left `missing`.
     private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
@@ -112,7 +112,7 @@ struct ImportUnpacker {
         overwritten = overwritten ?? imported.overwritten
     }
 
-    /// The paths that one output part only passed on, and another part wrote.
+    /// The paths that one output part carried over from its inputs, and another part wrote.
     private mutating func remadeFiles(in parts: [OutputPart]) throws -> Set<TreePath> {
         var (carried, remade): (Set<TreePath>, Set<TreePath>) = ([], [])
         for part in parts where parts.count > 1 { carried.formUnion(try marks(of: part).carried) }

@@ -112,7 +112,7 @@ struct InputLayers {
         }[0]
     }
 
-    /// A notice of the inputs that parents' files hide, cached as an empty unpacked tree.
+    /// Returns a notice of the inputs that parents' files hide; cached among the unpacked trees.
     private func hidden(_ tree: BlobDigest, _ inputs: [String], by parents: String) throws -> String
     {
         let kept = try layers(named: "hidden \(tree) \(parents)") { draft, _ in

@@ -32,7 +32,7 @@ package final class KeptWork: Sendable {
     /// Blocks until all queued scans and deletions are done.
     func waitUntilIdle() { for queue in [surveys, deletions] { queue.waitUntilEmpty() } }
 
-    /// Keeps `/work` before its layer is removed, if needed; a reboot makes `mayHaveRun` a guess.
+    /// Keeps `/work` if needed, before its layer goes; after a reboot `mayHaveRun` is a guess.
     func release(_ paths: ContainerPaths, mayHaveRun: Bool) {
         let (id, work) = (paths.id, paths.work)
         if mayHaveRun, Files.exists(work.root), work.result.map({ $0.files != nil }) ?? true {
@@ -41,7 +41,7 @@ package final class KeptWork: Sendable {
         if folders.isKept(id) { surveys.add { [self] in report(id) } }
     }
 
-    /// Keeps a folder whose files could not be stored, and reports it before that failure.
+    /// Keeps a folder whose files could not be stored; reports it before the failure is reported.
     func keepUnstored(_ id: ContainerID) {
         folders.keep(id)
         report(id)
@@ -49,7 +49,7 @@ package final class KeptWork: Sendable {
 
     private func report(_ id: ContainerID) {
         guard let observer = observer.withLock({ $0 }), folders.isKept(id) else { return }
-        // An existing container may be stored again, which needs its inputs.
+        // While the container exists, its outputs may be stored again, which needs the inputs.
         let isFinal = !Files.exists(ContainerPaths(id, configuration).bundle)
         observer(folders.read(id) { describe($0, of: id, isFinal: isFinal) })
     }

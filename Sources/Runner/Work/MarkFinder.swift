@@ -48,7 +48,7 @@ struct MarkFinder {
         return (marks, remarks)
     }
 
-    /// Takes the changed files out of `same`, and marks the deleted inputs and the touched ones.
+    /// Removes changed files from `same`; returns marks for deleted and merely touched inputs.
     private func compare(
         _ same: inout [TreePath: TreeEntry], of outputs: FileTree?, hidden: [TreePath]
     ) throws -> OutputMarks {
@@ -102,7 +102,7 @@ struct MarkFinder {
         }
     }
 
-    /// Marks a database and its journals as written together or not at all; reads don't count.
+    /// Marks a database and its journals as all written or all unwritten; reads don't count.
     private static func markDatabases(
         among kept: [TreePath: TreeEntry], in marks: inout OutputMarks
     ) {

@@ -39,7 +39,7 @@ struct RootlessInputs {
             }
         }
         guard !copied.isEmpty else { return }
-        // List the copies now: the first listing clears an overlay flag, and tar sees a change.
+        // List the copies now: a first listing clears an overlay flag; tar would see a change.
         try folder.edit { top in for name in copied { _ = size(of: "\(top)/\(name)") } }
     }
 

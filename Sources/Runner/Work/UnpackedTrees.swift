@@ -26,7 +26,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     static let depthMax = 8
     /// A tree that no task has used for this long is removed.
     private static let idleTimeMax: TimeInterval = 7 * 86_400
-    /// A smaller delta is not used as a base, which keeps layer stacks low.
+    /// The smallest delta that may be a base for another; this keeps layer stacks shallow.
     private static let lastingLayerSizeBytesMin: UInt64 = 8 << 20
 
     private let dataDirectory: String
@@ -62,7 +62,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
             guard let bytes = Files.read(path), let written = Files.written(path),
                 let record = try? JSONDecoder().decode(Record.self, from: Data(bytes))
             else {
-                // Remove it now: later the name may belong to a new tree.
+                // Remove a tree without a valid record now, before a new tree reuses its name.
                 Files.remove("\(directory)/\(key)")
                 continue
             }

@@ -72,11 +72,11 @@ struct WorkFolder: Sendable {
         let checkpoints = (plan.spec.checkpoint?.folders ?? [])
             .filter { $0 != CheckpointSpec.wholeWork }.map { Files.components($0) }
         for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? []] + checkpoints {
-            // No link is followed. The runtime reports whatever cannot be made.
+            // Follow no symlinks; the runtime reports any folder that cannot be created.
             var made: [(path: String, input: stat)] = []
             for depth in names.indices {
                 let inside = Files.path(names[...depth])
-                // An overlay shows the upper folder's mode and time, so those of an input are copied.
+                // Copy an input folder's mode and time, since the overlay shows the upper folder's.
                 let input = plan.work?.source.flatMap { Files.status($0 + inside) }
                 if let input, input.st_mode & S_IFMT != S_IFDIR { break }
                 if let own = Files.status(root + inside), own.st_mode & S_IFMT != S_IFDIR { break }
@@ -118,7 +118,7 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// Calls `body` with a `view` and options that select `selection`, or else the changes.
+    /// Calls `body` with a `view` path and pack options for `selection`; `nil` selects the changes.
     func select<Value>(
         _ selection: PackSelection?, _ options: PackOptions,
         _ body: (String, PackOptions) throws -> Value
@@ -168,7 +168,7 @@ struct WorkFolder: Sendable {
         return try Overlay(layers: lower).read { try body(.overlaid(inputs: $0, upper: root)) }
     }
 
-    /// Gives `body` a path at which it changes the files as the task would; no task may be using them.
+    /// Calls `body` with a writable path to the task's files; no task may be using them.
     func edit<Value>(_ body: (String) throws -> Value) throws -> Value {
         let lower = lowerLayers
         guard !lower.isEmpty else { return try body(root) }

@@ -211,7 +211,7 @@ final class WorkInputs: Sendable {
         if let error = error as? FileTreeError {
             switch error.code {
             case .canceled: return .task("the task was stopped while its files were being unpacked")
-            // The store has verified the blobs, so they are the same on every node.
+            // The blobs were verified, so the error would be the same on every node.
             case .damaged, .invalidPath, .clash, .limit: return .task(message)
             case .noSpace: return noSpace
             case .notFound, .changed, .system: return .node(message)

@@ -32,7 +32,7 @@ struct Launch {
         var pending = living.filter { byID[$0.parent] == nil }
         let program = paths.program
         while let process = pending.popLast() {
-            // A Slurm job's supervisor signals the tasks of its steps.
+            // Skip a Slurm job's supervisor: it signals the tasks of its steps itself.
             if process.name == TaskClient.supervisorName, process.id != program { continue }
             let found = process.variables(among: Self.variables + [ExecSession.mark])
             if found.isEmpty, !known.contains(process.id) {

@@ -25,7 +25,7 @@ struct WorkerRecord: Codable, Equatable {
     private(set) var workers: Set<pid_t> = []
     /// The launchers of the current or most recent workers.
     private(set) var launchers: Set<pid_t> = []
-    /// Before this time there was no launcher.
+    /// The earliest time at which a launcher may have existed.
     private var since: Int64
     private var losses: [Loss] = []
     /// Whether workers were signaled and the program's exit code will not show how they ended.
@@ -91,7 +91,7 @@ struct WorkerRecord: Codable, Equatable {
         success.map { time.milliseconds <= $0 } ?? false
     }
 
-    /// The first moment at which a worker may have died, unless a change at `time` is a later save.
+    /// When a worker may first have died, ignoring losses that ended before the change at `time`.
     func firstLoss(affecting time: WallTime, includingAccepted: Bool = true) -> WallTime? {
         losses.first { time.milliseconds < $0.end && (includingAccepted || !$0.isAccepted) }
             .map { WallTime(milliseconds: $0.start) }

@@ -63,9 +63,10 @@ struct WorkerStop {
         if isIdle { processes.signal(paths, signal) }
     }
 
-    /// Gives a launcher whose workers have ended time to exit before signaling it.
+    /// Waits briefly for a launcher to exit after its workers, then signals it.
     ///
-    /// They may have saved because another rank stopped first; only its own exit code proves that.
+    /// The workers may have saved because another rank stopped; only the launcher's exit code shows
+    /// that.
     private func stopIfLingering(_ launcher: pid_t) {
         for _ in 0..<Self.lingerLooksMax where ContainerProcess.isRunning(launcher) {
             usleep(Self.lookIntervalMicroseconds)
@@ -85,7 +86,7 @@ struct WorkerStop {
         holds = [:]
     }
 
-    /// Signals new workers, and orphans after a failure, since a worker may be a wrapper script.
+    /// Signals new workers; after a failure also orphans, which a wrapper script may leave.
     private mutating func signalNew(in launch: Launch) {
         launchers.formUnion(launch.launchers)
         let new = launch.workers.union(hasFailed ? launch.orphans : []).filter { holds[$0] == nil }

@@ -24,7 +24,7 @@ struct ArrayCloser: Sendable {
     private var cursor = 0
     private var stopRetry = RetryTimer()
     private var closeRetry = RetryTimer()
-    /// The lowest open chunk, if it is collected, and since when that is known.
+    /// The lowest unclosed chunk if it was garbage-collected, and when that was noticed.
     private var missing: (number: Int, since: Instant)?
 
     init(at now: Instant) {
@@ -99,7 +99,7 @@ struct ArrayCloser: Sendable {
         return false
     }
 
-    /// Whether the wait for a stop's cause has timed out; it may have been lost with its node.
+    /// Whether the wait to learn why the array was stopped is over; the cause may be lost.
     func hasWaitedForCause(_ context: ArrayContext, into step: inout ArrayStep) -> Bool {
         if progressed + Self.resultsWait <= context.now { return true }
         // Poll: the array gets no event when a parent is collected.

@@ -8,7 +8,7 @@ struct ArrayIndex: Sendable {
     /// The chunks that the lock was asked to close, and that may have no row.
     var closing: [TaskID: ChunkID] = [:]
     private(set) var rows: [TaskID: ChunkID] = [:]
-    /// The complete and stopped rows, which await collection.
+    /// The rows of complete and stopped chunks, which await collection.
     private var spentRows: Set<TaskID> = []
     /// The IDs of arrays that are not closed, are running, or offer chunks on this node.
     private(set) var open: Set<TaskID> = []

@@ -42,7 +42,7 @@ package struct ArrayProgress: Sendable {
     private var finalCancels: FinalCancels?
     /// A lower bound on the number of failed or lost members.
     private(set) var certainFailureCount = 0
-    /// The chunks below this one may start: at most `parallelMax` of them are not finished.
+    /// Only chunks numbered below this may start, so at most `parallelMax` are unfinished.
     private(set) var gateEnd: Int
 
     init(_ spec: ArraySpec) {
@@ -58,7 +58,7 @@ package struct ArrayProgress: Sendable {
         guard end == .failed, let start = finalCancels?.start, chunks.upperBound > start else {
             return count(chunks, as: end)
         }
-        // Cancels in `finalCancels` are already finished; other failures count as stopped.
+        // From `start` on, count failures as stopped; listed cancels are already finished.
         let isNew = count(max(chunks.lowerBound, start)..<chunks.upperBound, as: .stopped)
         return count(min(chunks.lowerBound, start)..<start, as: end) || isNew
     }

@@ -14,7 +14,7 @@ package struct GPUCensus: Sendable {
         var problems: [String] = []
     }
 
-    /// Indexes or UUIDs: `--exclude-gpu`, and `CUDA_VISIBLE_DEVICES` if that counts.
+    /// The indexes or UUIDs of the GPUs named by `--exclude-gpu`.
     private let excluded: [String]
     private let visible: String?
     /// Every card that the driver has described, in the order of their first indexes.
@@ -72,7 +72,7 @@ package struct GPUCensus: Sendable {
                 Self.names(word, $0, cards[$0].uuid)
             }
         }
-        // CUDA reads its list up to the first entry that it does not know.
+        // Like CUDA, read `CUDA_VISIBLE_DEVICES` only up to the first unknown entry.
         let given = visible.map {
             Array(
                 $0.split { $0 == "," || $0 == " " }.map { index(of: String($0)) }.prefix {
@@ -148,7 +148,7 @@ package struct GPUCensus: Sendable {
                 // Processes from the last report count as using the card while they live.
                 processes.removeAll { !Files.exists("/proc/\($0.id)") }
             }
-            // A process that is invisible here may belong to the card's task.
+            // A PID missing from our `/proc` may belong to the card's task.
             let outsiders = processes.filter { process in
                 tasks[entry.device].map {
                     !$0.contains(process.id) && Files.exists("/proc/\(process.id)")

@@ -33,9 +33,9 @@ package final class BlobSpace: @unchecked Sendable {
     private let clock: @Sendable () -> Int64
     private let startedAt: Int64
     private let lock = NSLock()
-    /// When the latest run of uploads without a long pause began and ended; guarded by `lock`.
+    /// The start and end of the latest burst of uploads; guarded by `lock`.
     private var uploads: (first: Int64, last: Int64) = (0, 0)
-    /// What does not count against the budget; guarded by `lock`.
+    /// The bytes that do not count against the budget; guarded by `lock`.
     private var exemptBytes: UInt64 = 0
     /// The cache that is evicted before a blob is refused; guarded by `lock`.
     private weak var unpacked: (any DiskCache)?

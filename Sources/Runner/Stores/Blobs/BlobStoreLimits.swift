@@ -4,7 +4,7 @@ struct BlobStoreLimits: Sendable {
     var leftoverTime: Duration = .seconds(3_600)
     /// After this pause, uploads count as interrupted: their blobs go first when space is needed.
     var uploadPauseMax: Duration = .seconds(30)
-    /// How long blobs are spared when space is needed and uploads never pause.
+    /// How long uncommitted blobs are kept when space is needed but uploads never pause.
     var busyLeftoverTime: Duration = .seconds(900)
     /// The most blobs that are protected because a client was told that they are present.
     ///
@@ -18,6 +18,6 @@ struct BlobStoreLimits: Sendable {
     var roomWait: Duration = .seconds(15)
     /// How many times its budget the store may hold before it refuses transfers.
     ///
-    /// A full store must take a tree as large as its budget: the core drops others only afterwards.
+    /// A full store must still accept a budget-sized tree: the core drops others only afterwards.
     var overdraftFactor: UInt64 = 2
 }

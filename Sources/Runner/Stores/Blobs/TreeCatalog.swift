@@ -10,7 +10,7 @@ package enum BlobStoreEvent: Hashable, Sendable {
     case stored(StoredTree)
     /// Trees were damaged, and are no longer stored.
     case lost([BlobDigest])
-    /// A lost tree's intact blobs stay until it is dropped or repaired; also sent at startup.
+    /// A tree is damaged; its intact blobs stay until a drop or repair; also sent at startup.
     case damaged(StoredTree)
     /// How much space the trees take.
     case usage(usedBytes: UInt64)

@@ -14,7 +14,7 @@ package final class TreeReader: BlobSource, Sendable {
 
     deinit { store.sweeper.endHold(on: tree) }
 
-    /// Each blob is verified here, so that damage is reported to the cluster.
+    /// Always true: this reader verifies each blob itself, so that it can report damage.
     package var isTrusted: Bool { true }
 
     /// Reads and verifies a blob; blocks.

@@ -58,7 +58,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     ///
     /// - Throws: `.corrupt` when it does not match the digest, `.tooLarge`, `.noSpace`.
     package func put(_ bytes: [UInt8], as digest: BlobDigest) throws(BlobError) {
-        // These bytes may be the only intact copy; `read` removes a damaged stored blob.
+        // Verify an existing copy, which may be damaged; `read` then removes it.
         guard try !contains(digest) || (try? read(digest)) == nil else { return }
         do {
             try write(bytes, as: digest)
@@ -128,7 +128,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
             try record(tree.digest, diskBytes: diskBytes)
         }
         let handedOver = lock.withLock { () -> Set<BlobKey> in
-            // A second commit of this writer pins its blobs again.
+            // Forget the handed-over pins, so that a second commit pins the blobs again.
             defer { pinned.subtract(keys) }
             return pinned.intersection(keys)
         }

@@ -99,7 +99,7 @@ struct TarReader {
         sparseMap = nil
     }
 
-    /// Skips to the next header; `false` when the archive ends in place of the padding.
+    /// Skips to the next header; `false` if the archive ends before the padding does.
     private mutating func skipContent() throws(ImageError) -> Bool {
         guard try stream.skip(left) == left else { throw truncated }
         left = 0

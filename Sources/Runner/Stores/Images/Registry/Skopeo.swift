@@ -112,7 +112,7 @@ struct Skopeo {
         ImageError(.timedOut, "timed out pulling \(subject)")
     }
 
-    /// Paths are relative to the work directory: a colon in one would be read as a tag.
+    /// Options for every run; paths are relative, since a colon in one would be read as a tag.
     private static let commonOptions = [
         "--tmpdir", "scratch", "--override-os", "linux", "--override-arch", Platform.architecture,
     ]

@@ -127,7 +127,7 @@ package final class BlobWriter: @unchecked Sendable {
     private let image: ImageDigest
     private let path: String
     private let descriptor: Descriptor
-    /// Guarded by the store's lock, by convention: one caller at a time.
+    /// The hash of the bytes received; written under the store's lock, by one caller at a time.
     private var hash = BlobHasher()
     private var written: UInt64 = 0
     private var isOver = false
