@@ -104,7 +104,7 @@ package struct RunnerConfiguration: Sendable {
         runDirectory = RunnerConfiguration.runDirectory(for: dataDirectory)
     }
 
-    /// How much of a log is kept, in bytes: a task's share for each member, within a bound.
+    /// How much of a log is kept, in bytes: the per-task limit times the members, up to a cap.
     func logSizeBytesMax(memberCount: Int?) -> UInt64 {
         let shares = min(logSizeBytesMax, Self.chunkLogSizeBytesMax) * UInt64(memberCount ?? 1)
         return max(logSizeBytesMax, min(shares, Self.chunkLogSizeBytesMax))
@@ -125,8 +125,8 @@ package struct RunnerConfiguration: Sendable {
 
     /// The per-boot run directory of a rootless node, which cannot write to `/run`.
     ///
-    /// Not below `$XDG_RUNTIME_DIR`, which is removed at logout while containers keep running, and
-    /// which a daemon that is started another way does not find.
+    /// `$XDG_RUNTIME_DIR` won't do: it is removed at logout while containers keep running, and it
+    /// depends on how the daemon was started.
     package static func rootlessRunDirectory(for dataDirectory: String) -> String {
         "\(Files.realPath(dataDirectory))/run/\(hash(Files.bootID))"
     }

@@ -64,7 +64,7 @@ struct ContainerPaths: Sendable {
     var deleteMark: String { "\(bundle)/delete" }
     /// The file that names the submitter's locale, if the container had to use a fallback.
     var missingLocaleFile: String { "\(bundle)/missing-locale" }
-    /// The file with the program's exit code, while a stop delays the container's exit.
+    /// The file with the exited program's code, while a stop keeps the container alive.
     var heldExitFile: String { "\(bundle)/held-exit" }
     /// The container's `MemoryPeak` so far.
     var memoryPeakFile: String { "\(bundle)/memory-peak" }
@@ -98,7 +98,7 @@ struct ContainerPaths: Sendable {
         return cause != .forfeited && hasExitedBeforeStop ? nil : cause
     }
 
-    /// Whether the program had exited before the stop, which ended only its leftover processes.
+    /// Whether the program had exited before the container was asked to stop.
     var hasExitedBeforeStop: Bool {
         Files.exists(endCauseFile) && LeftoverNotes(of: self).hasExitedBeforeStop
     }
@@ -119,16 +119,16 @@ struct ContainerPaths: Sendable {
         chosen ?? Files.text(stopSignalFile).flatMap { SignalName.number($0) } ?? SIGTERM
     }
 
-    /// The exit code that the monitor recorded, once the program has exited.
+    /// The exit code that conmon recorded, once the program has exited.
     ///
-    /// If `parent` was killed before it could forward the code, `heldExitFile` supplies it.
+    /// If the program's `parent` was killed before passing the code on, `heldExitFile` has it.
     var exitCode: Int32? {
         Files.number(exitFile).map { $0 == 128 + SIGKILL ? Files.number(heldExitFile) ?? $0 : $0 }
     }
 
     /// Whether the program was started, not just its container created.
     ///
-    /// This is false if a daemon died between writing `startedMark` and the runtime's start.
+    /// It is false if a daemon wrote `startedMark` but died before starting the program.
     var wasStarted: Bool {
         Files.exists(startedMark) && !Files.exists(startGate)
             && !Files.exists(closedGate)
@@ -153,8 +153,7 @@ struct ContainerPaths: Sendable {
         return Sandbox(words[..<2].joined(separator: " "))
     }
 
-    /// The program's PID while it runs in the container's namespace; before its start and after its
-    /// exit, the PID of its `parent`.
+    /// The program's PID, or that of its `parent` while the program is not running.
     var program: pid_t? {
         guard let parent else { return firstProcess }
         let child = Files.text("/proc/\(parent)/task/\(parent)/children").flatMap {

@@ -26,7 +26,7 @@ struct ContainerPauses: Sendable {
     /// Freezes a container before the guard's deadline does.
     func pause(_ paths: ContainerPaths) { report(after: "pause", paths) }
 
-    /// Looks for frozen containers once the guard has its new deadline; returns at once.
+    /// Reports frozen containers in the background, after the guard got its new deadline.
     func findFrozen() {
         guardian.arming.async {
             let calmInstance = guardian.instanceIfNoneIsFrozen
@@ -57,13 +57,13 @@ struct ContainerPauses: Sendable {
         tell.yield((paths.id, .pause(.frozen(since: time))))
     }
 
-    /// Sends the guard a request; returns when the container was frozen, if it is frozen.
+    /// Sends the guard a request; returns the time of the freeze if the container is frozen.
     private func freezing(after verb: String, _ paths: ContainerPaths) -> Instant? {
         guard let made = table.lifecycle(of: paths.id).made, paths.binding == .pauses,
             let sandbox = paths.recordedSandbox
         else { return nil }
         guard !guardian.hasLost(made.guardInstance) else {
-            // On cgroup v1, frozen processes outlive their guard until they are thawed.
+            // Kill what is left: on cgroup v1, frozen processes survive their guard's death.
             runtime.processes.endAll(paths)
             return nil
         }

@@ -10,7 +10,7 @@ struct ContainerProcess {
     let isAlive: Bool
 
     init?(_ id: pid_t) {
-        // What follows the name in parentheses: state, parent, group, session.
+        // After the name in parentheses come state, parent, group and session.
         let status = Files.text("/proc/\(id)/stat") ?? ""
         let fields = ProcessUsage.fields(of: status)
         guard fields.count > 3, let parent = pid_t(fields[1]), let session = pid_t(fields[3])
@@ -34,7 +34,7 @@ struct ContainerProcess {
     /// Whether the process's environment reads as empty, as it also does during `exec`.
     var isNameless: Bool { Files.read("/proc/\(id)/environ")?.isEmpty == true }
 
-    /// Whether it belongs to any exec session.
+    /// Whether the process belongs to an exec session.
     var isOfExecSession: Bool { !variables(among: [ExecSession.mark]).isEmpty }
 
     /// Which of `names` are set in the process's initial environment.

@@ -14,7 +14,7 @@ struct LimitEvents {
 struct ContainerProcesses {
     let cgroups: Cgroups
 
-    /// The most scans for processes to kill.
+    /// The most rounds of finding and killing processes.
     private static let endRoundsMax = 200
     /// The most rescans for a process whose environment still reads as empty.
     private static let namelessRoundsMax = 25
@@ -30,7 +30,7 @@ struct ContainerProcesses {
         }
     }
 
-    /// Finds the namespace of a container without a bundle from the runtime's status file.
+    /// Finds a container's namespace from the runtime's status file, if its bundle is gone.
     private func stray(_ paths: ContainerPaths) -> Sandbox? {
         let note = Files.read("\(paths.runtime)/status") ?? []
         let status = (try? JSONSerialization.jsonObject(with: Data(note))) as? [String: Any]
@@ -73,7 +73,7 @@ struct ContainerProcesses {
         guard var usage = cgroups.usage(of: group) else { return nil }
         var peak = MemoryPeak(of: paths)
         let reading = cgroups.memoryReading(of: group)
-        // An ended container's remaining memory says nothing about its peak.
+        // Skip an ended container's reading unless it includes the kernel's peak.
         if let reading, !hasEnded || reading.chargedPeakBytes != nil { peak.add(reading) }
         usage.memoryPeakBytes = peak.bytes
         // An OOM kill means that the limit was reached, possibly between two readings.
@@ -94,9 +94,9 @@ struct ContainerProcesses {
     /// Only the container's own counter is evidence. On cgroup v1 the kernel notifies every task in
     /// the shared cgroup, so the monitor also marks containers that were not killed.
     func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
-        // Without its own cgroup, a container would be blamed for others' OOM kills.
+        // Without cgroups, a container would be blamed for others' OOM kills.
         guard code != 0, cgroups.isUsable else { return false }
-        // A chunk logs its members' OOM kills; only a kill of `magpie-chunk` counts here.
+        // A chunk reports its members' OOM kills itself, so count only its own death.
         guard code == 128 + SIGKILL || paths.memberCount == nil else { return false }
         return cgroups.outOfMemoryKills(in: paths.group) > 0
     }
@@ -125,7 +125,7 @@ struct ContainerProcesses {
         if let parent = paths.parent { sigqueue(parent, SIGURG, sigval(sival_int: 0)) }
     }
 
-    /// Kills the program, and then the other processes once its parent has forwarded the exit code.
+    /// Kills the program, lets its parent pass on the exit code, then kills the rest.
     ///
     /// If the stop signal ended the program just before, that exit code is kept.
     func endProgramFirst(_ paths: ContainerPaths) {

@@ -1,7 +1,7 @@
 import Glibc
 import Model
 
-/// Finds out what has become of the containers of an earlier daemon, and ends those that cannot go on.
+/// Finds the state of an earlier daemon's containers, and ends those that cannot go on.
 struct ContainerRecovery {
     let runtime: ContainerRuntime
     let guards: Guards
@@ -32,7 +32,7 @@ struct ContainerRecovery {
         }
         let wasStarted = paths.wasStarted
         if !wasStarted, runtime.configuration.isRunc, Files.exists(paths.startedMark) {
-            // With runc, there is no way to know whether the program has started or is about to.
+            // runc cannot show whether the program has started, so destroy the container.
             runtime.destroy(paths)
             return aborted(.vanished("the daemon stopped while the program was starting"))
         }
@@ -49,8 +49,8 @@ struct ContainerRecovery {
     ///
     /// Otherwise the program could run here after being reported as unstarted, and again elsewhere.
     private func closeStartGate(of paths: ContainerPaths) {
-        // crun removes the FIFO before writing to it. runc starts the program by opening the FIFO,
-        // and removes it last, so renaming works only for crun.
+        // Only crun can be stopped by renaming its FIFO: it removes the FIFO before it starts the
+        // program, while runc does so afterwards.
         guard !runtime.configuration.isRunc, Files.exists(paths.startedMark),
             rename(paths.startGate, paths.closedGate) == 0
         else { return }
@@ -80,7 +80,8 @@ struct ContainerRecovery {
             } else if code != 137 || paths.wasStarted {
                 .exited(status)
             } else {
-                // The guard kills a dead daemon's half-made containers; the program did not fail.
+                // The guard killed this unstarted container when its daemon died, so no program
+                // failed.
                 .vanished("the daemon stopped before the program was started")
             }
         let found = AdoptedContainer(

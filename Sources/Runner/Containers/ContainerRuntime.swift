@@ -16,7 +16,7 @@ struct ContainerRuntime {
     /// Options that come before the runtime's command.
     var options: [String] {
         let root = "--root=\(configuration.runDirectory)/runtime"
-        // runc knows no such option; its default is the same.
+        // runc has no `--cgroup-manager` option, and uses cgroupfs by default.
         return configuration.isRunc
             ? [root]
             : [root, "--cgroup-manager=\(processes.cgroups.isUsable ? "cgroupfs" : "disabled")"]
@@ -32,7 +32,7 @@ struct ContainerRuntime {
         let result = try Programs.run(
             sealed.path, options + ["start", "\(paths.id)"], witness: witness,
             environment: environment)
-        // A short program and its namespace may be gone before the runtime exits.
+        // A short program may end before the runtime does, which is no failure.
         return result.code == 0 || paths.wasStarted ? nil : Self.failure(result.output, "start")
     }
 

@@ -14,7 +14,7 @@ struct ContainerStateMachine {
     }
 
     enum Event {
-        /// A `create` is queued, so a missing log folder means not yet created, not removed.
+        /// A `create` is queued, so a missing log folder is still to be created.
         case createQueued
         /// A queued command is due to run.
         case command(ContainerCommand)
@@ -78,7 +78,7 @@ struct ContainerStateMachine {
         case (_, .monitorDied): return made.map { .investigateMonitor($0, wasStarted: isRunning) }
         case (.named, .ended), (.creating, .ended): state = .aborted
         case (.created, .ended), (.started, .ended): state = .ended
-        // A late command may have re-added the container, and no `remove` would follow.
+        // Forget a container that a late command re-added, as no `remove` will follow.
         case (_, .removed), (.named, .logDeleted), (.aborted, .logDeleted):
             self = .forgotten
             return .release

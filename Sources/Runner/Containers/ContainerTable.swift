@@ -13,8 +13,8 @@ final class ContainerTable: Sendable {
     /// The queue for a container's commands; adds the container if it is new.
     func queue(of id: ContainerID, isLeftover: Bool = false) -> DispatchQueue {
         entries.withLock {
-            // A serial queue gets a thread at once (a concurrent one adds one per second), so a
-            // container that waits for its image delays no other.
+            // Use a serial queue, which gets a thread at once, so that waiting for an image delays
+            // no other container. Concurrent queues gain only one thread per second.
             let entry =
                 $0[id] ?? (
                     isLeftover ? leftovers : DispatchQueue(label: "magpie.container"), .named

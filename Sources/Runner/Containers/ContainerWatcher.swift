@@ -46,7 +46,7 @@ final class ContainerWatcher: @unchecked Sendable {
             if watch >= 0 { logWatches[watch] = id }
             if let descriptor { monitors[id] = descriptor }
         }
-        // The monitor is already dead, so no event would come.
+        // The monitor is already dead, so report that now: no event would come.
         if descriptor == nil { tell(.monitorDied, id) }
         wake.signal()
     }
@@ -70,7 +70,7 @@ final class ContainerWatcher: @unchecked Sendable {
             let ready = Descriptor.ready(
                 reading: [inotify, wake.descriptor] + watched.map(\.value))
             wake.clear(ifAmong: ready)
-            // Exit files first: a monitor that exits after writing one has not crashed.
+            // Read exit files first, so that a monitor's normal exit is not taken for a crash.
             if ready.contains(inotify.number) { readEvents() }
             for (id, monitor) in watched where ready.contains(monitor.number) {
                 let isOurs = lock.withLock { monitors.removeValue(forKey: id) != nil }

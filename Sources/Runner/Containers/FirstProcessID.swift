@@ -2,13 +2,13 @@ import Model
 
 /// Where a container's process IDs begin.
 ///
-/// Programs make seeds and scratch names from them, so those of an array's chunks must differ, also on
-/// different nodes.
+/// Programs derive seeds and temporary names from PIDs, so an array's chunks need different PIDs,
+/// even across nodes.
 struct FirstProcessID {
     /// The position in the kernel's PID range, in units of 2⁻³²; never 0 (the kernel's default).
     let fraction: UInt32
 
-    /// Offsets a chunk's PIDs by its bit-reversed number, which halves the largest remaining gap.
+    /// Spreads chunks over the PID range by reversing the bits of the chunk's number.
     ///
     /// For any chunk count, the gaps are at least half those of an even spread.
     init(of task: TaskID, chunk: ChunkSpec?) {

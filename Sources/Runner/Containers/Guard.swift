@@ -47,7 +47,7 @@ final class Guard: @unchecked Sendable {
 
     /// Sets the lease deadline, and arms the guard with it in the background.
     func want(_ deadline: Instant) {
-        // Set it now: a container may be created at once, and `open` arms the guard first.
+        // Store the deadline now, so that a container created next is bound by it.
         wanted.withLock { $0 = deadline }
         arming.async { [self] in arm() }
     }
@@ -55,19 +55,19 @@ final class Guard: @unchecked Sendable {
     /// Sends the guard the `wanted` deadline for all lease-bound containers.
     func arm() {
         lock.withLock {
-            // Reconnect at once after a timeout, or the guard exits with its last container and
-            // seems to have killed it. If there is no guard, `open` arms the next one.
+            // Reconnect after a timeout: a disconnected guard exits with its last container, which
+            // then looks killed. If there is no guard, `open` arms the next one.
             for _ in 0..<2 where connection >= 0 || reach() {
                 if (try? armAsWanted()) != nil { return }
             }
         }
     }
 
-    /// Whether no container can outlive the wanted deadline: the guard has it, or there is no guard.
+    /// Arms the guard with the `wanted` deadline; true if that worked or no guard is running.
     func confirm() -> Bool {
         lock.withLock {
             guard !isReleased else { return false }
-            // Any other failure to connect may hide a guard with a later deadline.
+            // After any other error, a guard with a later deadline may still be running.
             if connection < 0, !reach() { return errno == ENOENT || errno == ECONNREFUSED }
             return (try? armAsWanted()) != nil
         }
@@ -281,7 +281,7 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// Ends every process in the namespace, and waits until none is left; 5 s at most.
     func end() {
         guard let ending = Descriptor(process: process) else { return }
-        // An exiting init shows no namespace; wait for it too, since it exits last.
+        // An exiting init has no namespace link but exits last, so keep waiting for it.
         let found = Sandbox.namespace(of: process)
         if found == namespace { Glibc.kill(process, SIGKILL) }
         if found == namespace || found == nil { ending.awaitInput(until: .now + .seconds(5)) }

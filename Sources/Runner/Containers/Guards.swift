@@ -22,7 +22,7 @@ struct Guards: Sendable {
         }
     }
 
-    /// The guard that kills; it also creates the namespaces that outlive the lease.
+    /// The killing guard; it also serves containers that are not bound to the lease.
     let killing: Guard
     let pausing: Guard
 
@@ -37,7 +37,7 @@ struct Guards: Sendable {
 
     /// Whether a container died with this guard instance, or was killed by it.
     func haveKilled(_ paths: ContainerPaths, _ instance: Guard.Instance?) -> Bool {
-        // `hasLost` goes first: the guard writes `killedMark` before it replies.
+        // Call `hasLost` first: once the guard replies, any `killedMark` is written.
         self[paths].hasLost(instance) || Files.exists(paths.killedMark)
     }
 

@@ -1,7 +1,7 @@
 package import Model
 import Synchronization
 
-/// Gives a user's task on the host network a user namespace whose root is that user.
+/// Runs a host-network task in a user namespace whose root maps to the task's user.
 ///
 /// The namespace does not own the network, so the task's capabilities do not apply to it.
 final class RootMapping: Sendable {
@@ -14,9 +14,9 @@ final class RootMapping: Sendable {
         (self.configuration, self.guardian) = (configuration, guardian)
     }
 
-    /// The spec with a user namespace in place of its account, if its root is to be mapped.
+    /// Replaces the spec's account with a user namespace, if it has a `rootAccount`.
     ///
-    /// On a node that cannot do that, the account stays, and the task runs as that user.
+    /// If the node cannot do that, the task runs as the account's user.
     func apply(
         to spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String]
     ) throws(RunnerError) -> TaskSpec {
@@ -64,8 +64,7 @@ extension TaskSpec {
     /// Whether the task mounts files of its node; valid only before its image is resolved.
     package var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
 
-    /// The account that container root maps to; `nil` with host files, where the task runs as that
-    /// user.
+    /// The account that the container's root maps to; `nil` if the task mounts host files.
     package var rootAccount: UnixAccount? {
         options.network == .host && !usesHostFiles ? account : nil
     }

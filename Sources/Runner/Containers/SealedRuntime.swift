@@ -4,9 +4,9 @@ import Glibc
 
 /// A sealed copy of crun in memory, from which containers are created and started.
 ///
-/// So that no container can overwrite its program file (CVE-2019-5736), crun makes such a copy at
-/// every start and executes itself again, which is a quarter of its work. It skips that when it already
-/// runs from one. Other runtimes and wrapper scripts run from their files.
+/// crun normally re-executes such a copy at every start, so that no container can overwrite its
+/// binary (CVE-2019-5736). Running it from this copy skips that quarter of its work. Other runtimes
+/// and wrapper scripts run from their files.
 final class SealedRuntime: @unchecked Sendable {
     private let runtime: String
     private let lock = NSLock()
@@ -14,7 +14,7 @@ final class SealedRuntime: @unchecked Sendable {
     private var current: (path: String, files: FileStamps)?
     private var copies: [Descriptor] = []
 
-    /// How many upgrades of crun get a copy; earlier copies stay, since a monitor may be about to use one.
+    /// The most copies of crun, one per upgrade; old ones stay, as conmon may be about to run one.
     private static let copiesMax = 16
 
     init(_ runtime: String) { self.runtime = runtime }

@@ -12,7 +12,7 @@ extension BundleWriter {
             mounts[index].options += ["rro", "rprivate"]
         }
         guard hasUserNamespace(plan.spec) else { return mounts }
-        // Bind the device nodes here: the runtime would use the container path as the source.
+        // Bind device nodes explicitly: the runtime would assume equal host and container paths.
         return mounts
             + plan.devices.nodes.enumerated().map { index, node in
                 let isOwn = plan.spec.options.hasUserNamespace
@@ -25,7 +25,7 @@ extension BundleWriter {
 
     /// The launcher's options that create the device nodes of a task with its own user namespace.
     ///
-    /// The runtime may not create any there, and the host's would belong to `nobody`.
+    /// The runtime cannot create nodes there, and bound host nodes would belong to `nobody`.
     func nodeArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         guard plan.spec.options.hasUserNamespace, !plan.devices.nodes.isEmpty else { return [] }
         var arguments = ["--nodes", paths.deviceNodes]
@@ -102,7 +102,7 @@ extension BundleWriter {
             hooks["createContainer"]?.append(.init(path: "/bin/sh", args: arguments, env: []))
         }
         guard !hooks.isEmpty else { return }
-        // Under runc a hook without variables inherits the task's, such as LD_PRELOAD (CVE-2025-23266).
+        // Set PATH, or runc gives the hook the task's variables, like LD_PRELOAD (CVE-2025-23266).
         document.hooks = hooks.mapValues { calls in
             calls.map { call in
                 var call = call

@@ -33,7 +33,7 @@ struct CDISpec: Sendable {
 
     /// `VENDOR/CLASS`, such as `nvidia.com/gpu`.
     let kind: String
-    /// Each name and its own edits; several names may stand for one device, or one for several.
+    /// Each device name with its edits; a name may be an alias, or cover several devices.
     let devices: [(name: String, edits: Edits)]
     /// The edits applied once if any of the devices is used.
     let edits: Edits

@@ -14,7 +14,7 @@ struct CurrentDevices {
     private static let controlNodes =
         ["/dev/kfd", "/dev/dxg", "/dev/vfio/vfio"] + GPUDriver.controlNodes
 
-    /// Filters entries that have their device nodes resolved, ordered with later folders first.
+    /// Drops stale entries; `all` must have resolved device nodes, and list later folders first.
     init(_ all: [Entry]) {
         let sets = Set(all.map(\.nodes))
         // An entry that covers several devices never replaces another.
@@ -34,7 +34,7 @@ struct CurrentDevices {
         }
     }
 
-    /// A later folder wins; within one folder, slices win over their GPU.
+    /// Whether `newer` supersedes `older`, by a later CDI folder or else as a MIG slice of it.
     private static func replaces(_ newer: Entry, _ older: Entry) -> Bool {
         let wins =
             newer.rank == older.rank ? isSlice(newer) && !isSlice(older) : newer.rank > older.rank

@@ -27,9 +27,9 @@ package struct DeviceCatalog: Sendable {
     private(set) var entries: [Entry] = []
     /// What was skipped, and why.
     private(set) var problems: [String] = []
-    /// The classes of all specs, also of those without a usable device.
+    /// The device classes of all specs, even specs without a usable device.
     private(set) var resources: Set<String> = []
-    /// Whether there may be devices of an unknown class.
+    /// Whether a spec could not be read, so that devices may be missing.
     private(set) var hasUnreadableSpec = false
     /// Whether the GPUs come from their device nodes, for lack of a spec.
     private(set) var isFromDriver = false
@@ -56,7 +56,7 @@ package struct DeviceCatalog: Sendable {
             for file in specFiles(in: folder) {
                 sources.add(Files.realPath(file))
                 do {
-                    // Reading a pipe would never end.
+                    // Check the file type first: reading a FIFO would block forever.
                     let mode = Files.status(Files.realPath(file))?.st_mode ?? S_IFREG
                     guard mode & S_IFMT == S_IFREG else { throw RunnerError("it is not a file") }
                     add(try CDISpec(text: try read(file)), file: file, rank: rank, to: &named)
@@ -66,7 +66,7 @@ package struct DeviceCatalog: Sendable {
                 }
             }
         }
-        // Kubernetes components repeat the same GPUs under kinds of their own.
+        // Drop duplicates: Kubernetes components list the same GPUs under their own kinds.
         let kinds = Dictionary(grouping: named, by: \.spec.kind).sorted { $0.key < $1.key }
             .map { (name: $0.key, devices: distinct(among: $0.value)) }
             .sorted { ($1.devices.count, $0.name.count) < ($0.devices.count, $1.name.count) }
@@ -76,7 +76,7 @@ package struct DeviceCatalog: Sendable {
         }
     }
 
-    /// Drops NVIDIA cards not in `roll`; with `fillsIn`, adds those in it if no spec has GPUs.
+    /// Drops unusable NVIDIA cards; with `fillsIn`, adds the usable ones if no spec has GPUs.
     package mutating func apply(_ roll: GPUCensus.Roll, fillsIn: Bool) {
         problems += roll.problems
         entries.removeAll { $0.minor.map { roll.usable[$0] == nil } ?? false }
@@ -134,7 +134,7 @@ package struct DeviceCatalog: Sendable {
         named = named.filter { !names.contains($0.name) } + new
     }
 
-    /// One entry for each device among the names of one kind.
+    /// Reduces the entries of one kind to one per physical device.
     private mutating func distinct(among named: [Entry]) -> [Entry] {
         let hasSingleNames = named.contains { !$0.name.hasSuffix("=all") }
         let present = named.filter { !hasSingleNames || !$0.name.hasSuffix("=all") }
@@ -168,7 +168,7 @@ package struct DeviceCatalog: Sendable {
                 entry.paths[node.identity] = node.description.path
             }
             let own = Set(entry.paths.keys)
-            // Under WSL the only device node is in the spec's shared edits.
+            // Under WSL the GPU has no device node of its own, so use the spec's shared one.
             let hasOneDevice = entry.spec.devices.allSatisfy { device in
                 device.edits.nodes.allSatisfy { node in
                     entry.spec.edits.nodes.contains {

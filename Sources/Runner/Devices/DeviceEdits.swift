@@ -17,12 +17,12 @@ struct DeviceEdits {
     /// NVIDIA's hooks that install the driver's libraries in an image.
     private static let libraryHooks = ["update-ldcache", "enable-cuda-compat"]
 
-    /// Changes nothing.
     init() {}
 
-    /// Gathers the edits of some devices, after those of their specs, and looks at the host's files.
+    /// Gathers the edits of the devices' specs, then of the devices.
     ///
-    /// - Throws: `RunnerError` when the host lacks one, as after an upgrade of the driver.
+    /// - Throws: `RunnerError` when the host lacks a file that they name, as after a driver
+    ///   upgrade.
     init(for devices: [DeviceCatalog.Entry], usesHost: Bool = false) throws(RunnerError) {
         var files: Set<String> = []
         hasHostDriver = usesHost && devices.allSatisfy { $0.spec.kind == "nvidia.com/gpu" }
@@ -38,7 +38,7 @@ struct DeviceEdits {
             }
         }
         guard !devices.isEmpty else { return }
-        // The spec may predate some of the driver's control nodes.
+        // Add the driver's control nodes, since an older spec may lack some.
         if devices.contains(where: { $0.minor != nil }) { add(hostNodes: GPUDriver.controlNodes) }
         environment.append("MAGPIE_DEVICES=\(devices.map(\.name).joined(separator: ","))")
     }
@@ -76,7 +76,7 @@ struct DeviceEdits {
             mounts = mounts.filter { $0.destination != mount.destination } + [mount]
         }
         for hook in edits.hooks where !hooks.contains(hook) {
-            // A `startContainer` hook is inside the container, so it is not checked.
+            // A `startContainer` hook's path is in the container, so it cannot be checked here.
             guard hook.stage == "startContainer" || Files.isExecutable(hook.call.path) else {
                 if hasHostDriver { continue }
                 throw RunnerError("the hook \(hook.call.path) is not an executable file")
@@ -135,7 +135,7 @@ struct DeviceEdits {
 }
 
 extension CDISpec.Hook {
-    /// NVIDIA's `create-symlinks --link TARGET::LINK …` without some links; `nil` if none is left.
+    /// This `create-symlinks` hook without the dropped links; `nil` if no link is left.
     fileprivate func withoutLinks(where isDropped: (_ link: String) -> Bool) -> Self? {
         guard call.args.contains("create-symlinks") else { return self }
         var hook = self

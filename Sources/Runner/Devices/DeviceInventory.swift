@@ -19,8 +19,8 @@ package struct DeviceInventory: Sendable {
 
     /// Offers all GPUs, and the devices of other classes that the operator has named.
     ///
-    /// A count limits how many of a resource's devices are offered. A resource without devices is
-    /// only counted, except GPUs when a spec is unreadable or still expected.
+    /// A count limits how many of a resource's devices are offered. A resource without devices is a
+    /// plain counter. GPUs never are while a spec is unreadable or still expected.
     package init(
         _ catalog: DeviceCatalog, counts wanted: [String: UInt32], expectsGPUSpec: Bool = false
     ) {

@@ -2,7 +2,7 @@ import Glibc
 
 /// A device node of a CDI spec, completed and corrected from the host's file.
 struct DeviceNode: Sendable {
-    /// The node as the spec has it; `description(for:)` is what a runtime creates.
+    /// The device node as the CDI spec describes it.
     let description: OCIConfiguration.Device
     /// The host's file, without links.
     let hostPath: String
@@ -51,9 +51,9 @@ struct DeviceNode: Sendable {
             uid: node.uid, gid: node.gid ?? (hostType == nil ? nil : status.st_gid))
     }
 
-    /// The device node for a container, given to the task's user if they would lack access.
+    /// The device node for a container, owned by the task's user if they would lack access.
     ///
-    /// Giving them the node's group instead would also open that group's files in volumes.
+    /// Adding the user to the node's group would also expose that group's files in volumes.
     func description(for user: ProcessUser) -> OCIConfiguration.Device {
         var device = description
         device.gid = device.gid ?? user.group
@@ -70,7 +70,8 @@ struct DeviceNode: Sendable {
 
     /// A key that identifies the device, whatever its name.
     ///
-    /// It includes paths for pipes and for fake GPUs made from `/dev/null`, which share numbers.
+    /// Pipes and fake GPUs made from `/dev/null` share device numbers, so their keys include the
+    /// path.
     var identity: String {
         let numbers = "\(description.type) \(description.major):\(description.minor)"
         guard description.type == "p" || description.major == Self.memoryMajor else {

@@ -37,7 +37,7 @@ struct SpecValue {
         return RunnerError("\(path.isEmpty ? "the file" : path)\(line) \(problem)")
     }
 
-    /// A field, whatever the case of its name, as CDI's own library reads it; `nil` if absent or null.
+    /// A field, matched ignoring case as in CDI's own library; `nil` if absent or null.
     func field(_ name: String) throws(RunnerError) -> SpecValue? {
         guard case .mapping(let mapping) = node else { throw failure("must be an object") }
         if mapping.contains(where: { $0.key.scalar?.string == "<<" }) {
@@ -85,7 +85,7 @@ struct SpecValue {
         return elements
     }
 
-    /// The text as it is written, so that the name `0` needs no quotes.
+    /// The value's literal text, so that an unquoted `0` is a valid name.
     func text(
         _ expected: String = "text", where isValid: (String) -> Bool = { _ in true }
     ) throws(RunnerError) -> String {

@@ -10,7 +10,7 @@ extension Doctor {
         package var userCount: UInt64
         /// How to let tasks run as users other than root; `nil` if they already can.
         package var remedy: String?
-        /// The user who needs lingering to keep systemd from killing tasks at logout, if any.
+        /// The user's name, if systemd would kill their tasks at logout because lingering is off.
         package var mustLinger: String?
         /// How to give the user cgroups; `nil` if systemd delegates them.
         package var groupsRemedy: String?

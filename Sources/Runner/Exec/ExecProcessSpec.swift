@@ -50,7 +50,7 @@ struct ExecProcessSpec {
         let environment = BundleWriter.merge(
             ThreadCounts.yielding(settings, to: added, annotated: threads), added)
         let place = program.workingDirectory ?? directory
-        // The account may lack access to the task's own working directory; allow that one.
+        // Accept the task's own working directory even if the account cannot look it up.
         let isTasksOwn = account != nil && Files.linkTarget("/proc/\(process)/cwd") == place
         guard place.hasPrefix("/"), isTasksOwn || tree.entry(place)?.isDirectory == true else {
             throw RunnerError("the working directory \(place) is not a directory in the container")
@@ -63,7 +63,7 @@ struct ExecProcessSpec {
         description["cwd"] = place
         description["capabilities"] = capabilities
         description["terminal"] = program.terminal != nil
-        // The runtime sets the size around the start, so the program may see a resize.
+        // The runtime may set the size just after the start, which the program sees as a resize.
         description["consoleSize"] = program.terminal.map {
             ["height": Int($0.rows), "width": Int($0.columns)]
         }

@@ -75,7 +75,7 @@ final class ExecSession: SessionEndpoint {
     private func startWithTerminal(_ invocation: inout Invocation) throws(RunnerError)
         -> SessionPump.Ends
     {
-        // runc hands a terminal over only when it does not wait for the program's end.
+        // Refuse runc: it provides a terminal only in detached mode, which loses the exit code.
         guard !oci.configuration.isRunc else {
             throw RunnerError(
                 "exec with a terminal is not supported on this task's node, which uses runc; omit "

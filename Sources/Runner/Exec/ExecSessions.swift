@@ -20,7 +20,7 @@ final class ExecSessions: @unchecked Sendable {
     private let lock = NSLock()
     private var sessions: [ExecSessionKey: OpenSession] = [:]
     private var inputs: [ContainerID: SessionPump] = [:]
-    /// The last session number; starts at random, as an earlier daemon's files may be in use.
+    /// The last session number; starts at random, to avoid an earlier daemon's file names.
     private var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
 
     init(runtime: ContainerRuntime, isRunning: @escaping @Sendable (ContainerID) -> Bool) {
@@ -131,7 +131,7 @@ final class ExecSessions: @unchecked Sendable {
         for session in open { session.pump.excuseSilence() }
     }
 
-    /// Whether a container's piped input was cut off, by a silent client or maybe a daemon restart.
+    /// Whether a container's piped input was cut off by a client timeout or a daemon restart.
     func isInputCut(of paths: ContainerPaths) -> Bool {
         guard Files.text(paths.inputMark) == AttachSession.Kind.stream.rawValue else {
             return false
@@ -169,7 +169,7 @@ final class ExecSessions: @unchecked Sendable {
     /// Kills exec programs left by an earlier daemon, and reattaches a terminal's input.
     func adopt(_ paths: ContainerPaths) {
         runtime.processes.end(of: paths, where: \.isOfExecSession)
-        // A piped input got EOF when the earlier daemon exited.
+        // Reattach only terminals: piped input got EOF when the earlier daemon exited.
         if Files.text(paths.inputMark) == AttachSession.Kind.terminal.rawValue { beginInput(paths) }
     }
 }

@@ -136,7 +136,7 @@ final class SessionPump: @unchecked Sendable {
     /// Whether the input was ended because its client was silent.
     var isAbandoned: Bool { lock.withLock { input.isAbandoned } }
 
-    /// Restarts the client's timeout, after a silence that was not its fault.
+    /// Restarts the client's timeout, after a delay that the client did not cause.
     func excuseSilence() { lock.withLock { lastHeard = .now } }
 
     /// Waits, for a bounded time, until the pump's thread has finished.
@@ -247,7 +247,7 @@ final class SessionPump: @unchecked Sendable {
         lock.withLock {
             if isClosing { return true }
             guard ContinuousClock.now - lastHeard > silenceMax else { return false }
-            // An attach session lasts as long as the monitor; a timeout closes only its input.
+            // A timeout closes only the input of an attach session, which lasts until conmon exits.
             if !endsWithSilence, end == nil, ends.inputKind == .packets { input.abandon() }
             return endsWithSilence || end != nil
         }
@@ -326,7 +326,7 @@ final class SessionPump: @unchecked Sendable {
         if count < 0, errno == EAGAIN || errno == EINTR { return }
         guard count > 0 else {
             if end.stream == nil {
-                // The monitor is gone, and with it the task.
+                // conmon has exited, so the task has ended.
                 pendingEnd = .exited(0)
             }
             return dropOutput(index)

@@ -20,7 +20,7 @@ extension ContainerPlan {
         var plan = self
         let grace = max(spec.grace.nanoseconds / 1_000_000, 0)
         plan.spec.command = [Self.chunkProgramTarget, "--parent", "\(grace)"] + spec.command
-        // Don't raise a default limit, or an older release's task would seem to set limits.
+        // Allow for the parent's PID only in explicit limits: a raised default would look explicit.
         if spec.asksForLimits { plan.allowOwnProcess() }
         if !ownFiles.contains(where: { $0.target == Self.chunkProgramTarget }) {
             plan.mountOwn(program, at: Self.chunkProgramTarget)

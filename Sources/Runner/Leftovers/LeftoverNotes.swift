@@ -11,7 +11,7 @@ struct LeftoverNotes {
     private(set) var hasExitedBeforeStop = false
     /// The container path of a file that a killed process was writing; empty for none.
     private(set) var writtenFile: String?
-    /// The files that processes still had open for writing when a stop ended them with the program.
+    /// The files that were open for writing when a stop killed the program and its children.
     private(set) var openFiles: [[UInt8]] = []
     /// The members of a chunk that succeeded and changed nothing that `--download` matches.
     private var idleMembers: [UInt32] = []
@@ -45,7 +45,7 @@ struct LeftoverNotes {
 
     /// The file's real path on the host.
     ///
-    /// It is in the writable layer, so counts as the task's disk use; the `/dev` mount hides it.
+    /// It is in the writable layer, so it counts as the task's disk use. The `/dev` mount hides it.
     static func source(of paths: ContainerPaths) -> String {
         Files.realPath(paths.layer) + "/upper" + target
     }

@@ -45,7 +45,7 @@ struct ContainerLogs {
             begin = chunk.begin
             let isWaitOver = clock.now >= end || Task.isCancelled
             if !chunk.entries.isEmpty || chunk.isEnd || isWaitOver { return chunk }
-            // Once read, a start relative to the log's end becomes a fixed cursor.
+            // Turn an end-relative start into a fixed cursor for the next read.
             if case .newest = start {
                 start = .newest(after: chunk.next)
             } else {
@@ -58,7 +58,7 @@ struct ContainerLogs {
     private func readOnce(_ id: ContainerID, from start: LogStart) -> LogChunk? {
         let directory = ContainerPaths(id, configuration).log
         let chunk = LogReader(directory: directory).read(from: start, isOver: isOver(id))
-        // Check after reading: the log may be removed meanwhile, or not be created yet.
+        // Check only after the read, since the log may be removed during it or not exist yet.
         if Files.isDirectory(directory) || lifecycle(id).expectsLog { return chunk }
         guard ended.wasEmpty(id) else { return nil }
         return LogChunk(entries: [], begin: .beginning, next: .beginning, isEnd: true)
@@ -68,7 +68,7 @@ struct ContainerLogs {
     private func isOver(_ id: ContainerID) -> Bool {
         let lifecycle = lifecycle(id)
         if lifecycle.isPastCreation { return lifecycle.isOver }
-        // The bundle is created first, so a log without one means a removal or a reboot.
+        // Bundles are created before logs, so a log without a bundle is from an ended container.
         let paths = ContainerPaths(id, configuration)
         return Files.exists(paths.log) && !Files.exists(paths.bundle)
     }
@@ -92,7 +92,7 @@ struct ContainerLogs {
 
     /// Stores a container's log; `nil` when it is empty, or could not be stored.
     func store(_ paths: ContainerPaths) -> FileTree? {
-        // The monitor writes the exit file after the last output.
+        // Without an exit file, conmon may still be writing output, so wait for it to exit.
         if !Files.exists(paths.exitFile), Files.exists(paths.startedMark),
             let monitor = paths.monitor
         {

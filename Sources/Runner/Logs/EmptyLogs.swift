@@ -2,10 +2,10 @@ import Foundation
 import Glibc
 import Model
 
-/// Remembers which expired logs were empty: they have no tree, and must not be reported as lost.
+/// Remembers which expired logs were empty, so that they are not reported as lost.
 ///
-/// Each task has one symbolic link whose target lists the attempts. Such a link takes no disk block,
-/// and nothing ever lists the directory.
+/// Each task has one symbolic link whose target lists the attempts. Such a link takes no disk
+/// block, and nothing ever lists the directory.
 final class EmptyLogs: Sendable {
     private let directory: String
     private let lock = NSLock()

@@ -24,7 +24,7 @@ final class EndedLogs: Sendable {
             guard let ended = Files.written(paths.endedMark) ?? Files.written(paths.log) else {
                 return nil
             }
-            // Count at most the usual size: the excess is trimmed once it has been read.
+            // Cap the size at the usual limit, since any excess is trimmed once it is read.
             let usual = configuration.logSizeBytesMax(memberCount: paths.memberCount)
             let size = min(LogReader(directory: paths.log).sizeBytes, usual)
             return LogExpiry.Log(

@@ -34,7 +34,7 @@ package final class LogCopyStore: @unchecked Sendable {
     static let roomBytesMin = 4 << 10
     /// The default limit on the total size of a node's copies, in bytes.
     package static let sizeBytesUsual = 256 << 20
-    /// How many copies are kept; a starting daemon looks at each, and ended tasks stay for days.
+    /// The most copies kept, since they can stay for days and a starting daemon scans them all.
     static let countMax = 8_192
 
     /// Opens the store, and finds the copies that an earlier daemon left.

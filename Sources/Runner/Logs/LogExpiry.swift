@@ -13,7 +13,7 @@ struct LogExpiry {
         var isRedundant: Bool
     }
 
-    /// How long a redundant log is kept after its end; the minimum for other logs.
+    /// How long an ended log is kept if it is redundant; other logs stay at least as long.
     static let age: Duration = .seconds(3_600)
     /// How many redundant logs are kept; beyond that the oldest go early.
     static let redundantCountMax = 2_048

@@ -4,7 +4,7 @@ import Model
 ///
 /// Readers are anonymous and may come through other nodes: each is identified by its next cursor.
 struct LogFollowers {
-    /// How long an idle reader counts: its output may be slow, or its connection may break.
+    /// How long an idle reader is remembered, since it may be slow or reconnecting.
     static let silenceMax: Duration = .seconds(60)
     /// How long the first output is kept for a reader that has not connected yet.
     static let delayMax: Duration = .seconds(10)
@@ -43,7 +43,7 @@ struct LogFollowers {
         at now: ContinuousClock.Instant
     ) {
         switch start {
-        // Don't track reads for a log copy: they need only the newest output.
+        // These reads feed log copies, which need no old output, so don't track them.
         case .newest: return
         case .lastLines: break
         case .at(let place):

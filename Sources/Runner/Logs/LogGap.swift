@@ -2,8 +2,8 @@ import Glibc
 
 /// How a log shows that output is missing because its disk was full.
 ///
-/// The segment ends at the gap, and the next number is skipped. That needs no disk block, is stored and
-/// copied with the log, and readers of every version report a missing segment.
+/// The segment ends at the gap, and the next segment number is skipped. This needs no disk block,
+/// survives storing and copying, and readers of every version report it.
 enum LogGap {
     /// The segment count at which new gaps are no longer marked; earlier ones are still reported.
     private static let segmentsMax = 1 << 14
@@ -22,7 +22,7 @@ enum LogGap {
 
     /// Marks a gap: rotates the current segment, and skips a number; returns whether it did.
     static func mark(in directory: String, after segment: UInt32) -> Bool {
-        // A one-byte sparse file, so that a log with only a gap is not empty.
+        // Add a one-byte sparse segment, so that a log with only a gap does not count as empty.
         let spare = "\(directory)/gap"
         guard (try? Files.write([], to: spare)) != nil, truncate(spare, 1) == 0,
             rename("\(directory)/log", "\(directory)/log.\(segment)") == 0
@@ -39,9 +39,9 @@ enum LogGap {
         return reader.files.open("log")?.read(offset: size - 1, limit: 1) != [UInt8(ascii: "\n")]
     }
 
-    /// Finds a new record inside a line that a full disk cut off while no daemon ran.
+    /// Finds a record that was appended to a line cut off by a full disk while no daemon ran.
     ///
-    /// A program may print such records itself, but none dated after the enclosing line.
+    /// A record dated before the line's own timestamp is just program output, and is ignored.
     ///
     /// - Parameters:
     ///   - line: A line of a segment.

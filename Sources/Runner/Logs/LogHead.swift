@@ -5,9 +5,9 @@ import Model
 
 /// Keeps a log's head when old output is trimmed, followed by a note of how much is missing.
 ///
-/// The head stays in place in segment 0, so cursors remain valid. A file hole follows the note
-/// until segment 1 is deleted too, and then the file ends there; readers of every version report
-/// either as a gap. The note is an ordinary record, which they print. Its tag holds the count.
+/// The head stays in segment 0, so cursors remain valid. After the note comes a file hole or, once
+/// segment 1 is deleted, the file's end. Readers of every version report both as a gap. The note is
+/// an ordinary record, with the missing byte count in its tag.
 struct LogHead {
     /// What is missing in the segments after the first.
     struct Loss {
@@ -41,7 +41,7 @@ struct LogHead {
 
     /// How much of the log's head is kept.
     let sizeBytes: UInt64
-    /// Whether a chunk's members share the log; each reports its own loss, so the note has no text.
+    /// Whether a chunk's members share the log; they report their own losses, so the note is blank.
     private let isShared: Bool
 
     init(segmentSizeBytes: UInt64, isShared: Bool) {
@@ -66,7 +66,7 @@ struct LogHead {
         if let kept, case let wanted = max(size - min(kept, size), end * Self.holeFactor),
             min(wanted, size) > resumed
         {
-            // A record's last byte stays, so that a reader finds the next record.
+            // End the hole just before a newline, so that readers find the next record.
             let from = min(wanted, size) - 1
             let rest = file.read(offset: from, limit: LogReader.blockSizeBytes)
             let last = from + UInt64(rest?.firstIndex(of: Self.newline) ?? 0)

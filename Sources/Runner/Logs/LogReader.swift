@@ -100,7 +100,7 @@ struct LogReader {
         chunk.begin = chunk.next
     }
 
-    /// Whether the monitor still writes the last rotated segment, until it opens the next.
+    /// Whether `segment` was just rotated, and conmon has not yet switched to the next file.
     private func isStillWritten(
         _ segment: UInt32, _ hasEnded: Bool, _ segments: Segments
     ) -> Bool {
@@ -129,7 +129,7 @@ struct LogReader {
         var begin = 0
         while let end = bytes[begin...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = bytes[begin..<end]
-            // A short hole reads as a line of zeros.
+            // Skip a line that starts with zeros: it is a small file hole.
             if let tear = line.first == 0 ? end + 1 : LogGap.tear(in: line, offset: start) {
                 // End the excerpt here: a gap may precede an excerpt, but not lie inside it.
                 guard part.entries.isEmpty else {
@@ -154,7 +154,7 @@ struct LogReader {
     static func entry(_ line: ArraySlice<UInt8>) -> LogEntry? {
         let parts = line.split(
             separator: UInt8(ascii: " "), maxSplits: 3, omittingEmptySubsequences: false)
-        // A cursor may point into the middle of a note that `LogHead` wrote later.
+        // Skip partial lines: `LogHead` may have written a note across the cursor's position.
         guard parts.count == 4, parts[1].starts(with: "std".utf8) else { return nil }
         let stream: LogStream = parts[1].elementsEqual("stderr".utf8) ? .stderr : .stdout
         let isWhole = parts[2].first == UInt8(ascii: "F")

@@ -15,7 +15,7 @@ final class LogReserves: Sendable {
         var reservedEnd: UInt64 = 0
         /// The file's modification time at the last check, in nanoseconds.
         var changed: Int64?
-        /// Whether a write could have failed at the last check.
+        /// Whether a write was at risk of failing at the last check.
         var isExposed = false
         /// Whether output was lost and the log has no gap marker for it yet.
         var hasUnmarkedGap = false
@@ -67,7 +67,7 @@ final class LogReserves: Sendable {
         if size + sizeBytes / 2 > log.reservedEnd {
             let hasRoom = extend(&log, path, from: size)
             log.isExposed = !hasRoom && size + LogReserves.writeSizeBytesMax / 2 > log.reservedEnd
-            // Preallocating also changed the modification time.
+            // Read the modification time again, since preallocating changed it.
             stat(path, &status)
         }
         log.changed = status.modifiedNanoseconds

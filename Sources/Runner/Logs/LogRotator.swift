@@ -47,7 +47,7 @@ final class LogRotator: Sendable {
         guard let size = Files.size("\(ContainerPaths(id, configuration).log)/log"),
             size > configuration.logSegmentSizeBytesMax || reserves.isLow(id, sizeBytes: size)
         else { return }
-        // A log that can't be rotated stays large and keeps changing, so queue it only once.
+        // Queue each log only once, since one that can't be rotated triggers this on every write.
         guard due.withLock({ $0.insert(id).inserted }) else { return }
         queue.async { [self] in
             _ = due.withLock { $0.remove(id) }
@@ -107,8 +107,8 @@ final class LogRotator: Sendable {
         let paths = ContainerPaths(id, configuration)
         let lifecycle = lifecycle(id)
         guard !lifecycle.isOver else { return }
-        // After the program exits, the monitor ignores requests and records the exit only once
-        // output pauses. Leftover processes could write forever, so kill them.
+        // Kill leftover processes once the program has exited: while they write, conmon neither
+        // rotates the log nor records the exit.
         if let program = lifecycle.made?.program, kill(program, 0) != 0, errno == ESRCH {
             paths.sandbox?.kill()
             return
@@ -161,7 +161,7 @@ final class LogRotator: Sendable {
             let path = "\(paths.log)/\(reader.name(of: segment, in: segments))"
             return SegmentFile(segment: segment, path: path, sizeBytes: Files.size(path) ?? 0)
         }
-        // The monitor writes into the segment that was rotated last until it has opened the next.
+        // Until conmon opens a new `log`, it still writes to the last rotated segment.
         let newest = reader.files.size(of: "log") == nil ? segments.rotated.suffix(2).first : nil
         let firstOpen = Files.exists(paths.exitFile) ? .max : newest ?? segments.current
         for file in files where file.segment < firstOpen { LogReserves.release(file.path) }

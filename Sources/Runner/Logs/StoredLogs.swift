@@ -27,7 +27,7 @@ package final class StoredLogs: Sendable {
 
 /// The segments of one stored log, for the duration of one read.
 private final class LogTree: LogFiles {
-    /// The most segments in a log; enough for 1 GiB of unread output at the smallest size.
+    /// The most segments in a log; enough for 1 GiB at the smallest segment size.
     private static let segmentsMax: UInt64 = 1 << 15
 
     private let reader: TreeReader
@@ -100,7 +100,7 @@ private final class LogTree: LogFiles {
 
         /// Skips the segment's single hole, which a tree stores as zeros.
         ///
-        /// Output may have zeros too, but never a whole block of them: records are shorter.
+        /// A whole block of zeros must be a hole, since every record is shorter than a block.
         func dataOffset(from offset: UInt64) -> UInt64 {
             guard read(offset: offset, limit: 1) == [0] else { return offset }
             let step = UInt64(LogReader.blockSizeBytes)

@@ -52,7 +52,7 @@ enum LoopbackAddress: CaseIterable, Sendable {
         var inodes: [Substring] = []
         for row in rows.dropFirst() {
             let columns = row.split(separator: " ")
-            // Listeners, whose state is 0A, come first.
+            // The kernel lists listeners (state 0A) first, so stop at any other state.
             guard columns.count > 9, columns[3] == "0A" else { break }
             if wanted.contains(String(columns[1])) { inodes.append(columns[9]) }
         }

@@ -5,7 +5,7 @@ import Glibc
 package enum OutboundNetwork {
     private static let program = "slirp4netns"
     private static let device = "/dev/net/tun"
-    /// A range that is reserved for documentation: the usual 10.0.2.0/24 would hide a real subnet.
+    /// The task's subnet, a documentation range, since the usual 10.0.2.0/24 may hide a real one.
     private static let subnet = "198.51.100.0/24"
     /// The address at which slirp4netns forwards DNS to the node's first name server.
     private static let nameServer = "198.51.100.3"
@@ -26,8 +26,8 @@ package enum OutboundNetwork {
 
     /// A task's `resolv.conf`: the node's, with a first name server that the task can reach.
     ///
-    /// slirp4netns asks only the node's first server, so the later ones stay as fallbacks where they are
-    /// in reach.
+    /// slirp4netns forwards only to the node's first server, so later reachable ones stay as
+    /// fallbacks.
     static func resolverSettings(from node: String) -> String {
         var (lines, hasServer) = (["nameserver \(nameServer)"], false)
         for line in node.split(separator: "\n") {
@@ -79,7 +79,7 @@ package enum OutboundNetwork {
         throw RunnerError("\(program) did not start: \(output ?? "")")
     }
 
-    /// Binds `resolv.conf` if it links outside `/etc` and `/run`, which are all the sandbox sees.
+    /// Options that bind-mount `resolv.conf` if it links to a file that slirp4netns cannot see.
     private static var resolverOptions: [String] {
         let link = "/etc/resolv.conf"
         guard let target = Files.linkTarget(link), Files.exists(link) else { return [] }

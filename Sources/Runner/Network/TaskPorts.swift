@@ -70,7 +70,7 @@ struct TaskPorts: Sendable {
     {
         let deadline = ContinuousClock.now + acceptWaitMax
         var pause = Duration.milliseconds(1)
-        // On loopback a second `connect` returns the result, unless the backlog is full.
+        // On loopback, calling `connect` again gives the result at once unless the backlog is full.
         var code = address.connect(socket, to: port)
         if code == EINPROGRESS { code = address.connect(socket, to: port) }
         while code == EALREADY, .now < deadline, (try? await Task.sleep(for: pause)) != nil {

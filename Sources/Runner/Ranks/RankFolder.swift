@@ -19,7 +19,7 @@ package struct RankFolder: Sendable {
 
     /// The container that has the folder.
     package let container: ContainerID
-    /// The host path, closed to other users since anyone in the container may open the socket.
+    /// The folder's host path; private, since the socket in it is open to every user.
     private let directory: String
 
     private static let target = "/dev/.magpie"
@@ -61,10 +61,10 @@ package struct RankFolder: Sendable {
         return plan
     }
 
-    /// Whether the container's program is `magpie-idle`, and a launcher in another rank starts its work.
+    /// Whether this rank runs `magpie-idle`, waiting for work from another rank's launcher.
     var isIdle: Bool { Files.exists(idleMark) }
 
-    /// The task and the ranks that the container may reach; `nil` if its task has no launcher.
+    /// The container's task, and the ranks it may reach; `nil` if the task has no launcher.
     package var attempt: (task: TaskID, hosts: RankHosts)? {
         guard let task = Files.text(taskFile).flatMap({ TaskID($0) }),
             let roster = Files.read(rosterFile).flatMap({ try? Roster(decoding: $0) })

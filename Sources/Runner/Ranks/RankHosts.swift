@@ -45,7 +45,7 @@ package struct RankHosts: Sendable {
         return Array(all.map { $0.joined(separator: "\t") + "\n" }.joined().utf8)
     }
 
-    /// A name that begins with a digit could be read as a rank or an address.
+    /// Whether a name is a usable host name; a leading digit would look like a rank or address.
     private static func isUsable(_ name: String) -> Bool {
         name.first?.isLetter == true && name.utf8.count <= nameSizeBytesMax
             && name.lowercased() != "localhost"

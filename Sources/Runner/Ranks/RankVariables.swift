@@ -14,7 +14,7 @@ struct RankVariables {
         var all = own + torch + interfaces
         if let task = spec.owningTask { all.append("MAGPIE_TASK_ID=\(task)") }
         if rank.hasLauncher { all += launchers + openMPIInterfaces(unless: given) }
-        // Each process would otherwise start a thread for every CPU of the rank.
+        // Count the rank's processes, so that each does not start a thread for every CPU.
         let processCount = rank.hasLauncher ? rank.slotCount : rank.gpuCount
         if processCount > 1, !spec.unnamedLimits.contains(.cpu), !given.contains("OMP_NUM_THREADS")
         {
@@ -34,13 +34,13 @@ struct RankVariables {
 
     private var torch: [String] {
         let (first, count) = (roster.entries[0].address, roster.entries.count)
-        // Programs append ":PORT", which breaks an IPv6 address.
+        // Use the host name for IPv6, since programs append ":PORT" to this value.
         let master = first.ip.count == 4 ? first.host : rank.hosts.names[0]
         let shared = [
             "MASTER_ADDR=\(master)", "MASTER_PORT=\(roster.port)", "NODE_RANK=\(rank.number)",
         ]
         let torchrun = shared + ["NNODES=\(count)", "NPROC_PER_NODE=\(max(1, rank.gpuCount))"]
-        // A launcher numbers its processes itself.
+        // Omit RANK and WORLD_SIZE under a launcher, which numbers its processes itself.
         let process = rank.hasLauncher ? [] : ["RANK=\(rank.number)", "WORLD_SIZE=\(count)"]
         return shared + torchrun.map { "PET_\($0)" } + process
     }
@@ -68,7 +68,7 @@ struct RankVariables {
             "HYDRA_LAUNCHER_EXEC=\(shell)",
             // Otherwise rank 0's variables overwrite those of the other ranks.
             "HYDRA_ENV=none",
-            // Otherwise Intel MPI fills the first host's cores, whatever its slots.
+            // Otherwise Intel MPI ignores slot counts and fills the first host's cores.
             "I_MPI_PERHOST=\(rank.slotCount)",
         ]
     }

@@ -9,7 +9,7 @@ struct Cgroups: Sendable {
     let isUsable: Bool
     /// Whether the machine uses only cgroup v2.
     let isUnified: Bool
-    /// The v2 hierarchy of a hybrid host, hidden from crun if it has controllers.
+    /// A hybrid host's v2 hierarchy, if it has controllers and so must be hidden from crun.
     let hidden: String?
     /// Whether swap is counted.
     let countsSwap: Bool
@@ -112,7 +112,7 @@ struct Cgroups: Sendable {
         guard let charged = chargedMemory(of: group),
             let lines = text(group, "memory", v1: "memory.stat", v2: "memory.stat")
         else { return nil }
-        // v1 does not separate kernel caches from other kernel memory.
+        // On v1, read kernel memory as a whole: its caches have no counter.
         let kernel =
             isUnified ? nil : number(group, "memory", v1: "memory.kmem.usage_in_bytes", v2: "")
         return MemoryReading(
@@ -193,7 +193,7 @@ struct Cgroups: Sendable {
     /// Whether groups can be frozen.
     var canFreeze: Bool { isUsable && (isUnified || Files.exists("\(Cgroups.root)/freezer/tasks")) }
 
-    /// The file that freezes a group; `nil` if that would freeze no process.
+    /// The file that freezes a group; `nil` if the group has no processes.
     func freezer(ofOccupied group: String) -> String? {
         let members = text(group, "freezer", v1: "cgroup.procs", v2: "cgroup.procs") ?? ""
         return members.isEmpty ? nil : freezer(of: group)
@@ -211,9 +211,9 @@ struct Cgroups: Sendable {
 
     /// Kills a frozen group without letting its processes run again.
     ///
-    /// Does nothing if the group is not frozen. On v1 a frozen process dies only after the thaw,
-    /// and an indirect kill, as by the exit of its PID namespace's init, may come too late. So
-    /// every process is killed first, in a loop, since a fork in progress may add one.
+    /// Does nothing if the group is not frozen. On v1 a frozen process dies only after the thaw, so
+    /// each gets its own SIGKILL first: killing only their init could let them run briefly. The
+    /// kills repeat, since a fork in progress may add a process.
     func endFrozen(_ group: String, before thaw: () -> Void) {
         guard isUsable, Cgroups.isFrozen(group) else { return }
         thaw()

@@ -2,8 +2,8 @@ import Model
 
 /// Decides when to measure tasks' use of a disk's bytes or inodes, and which task to stop.
 ///
-/// Measuring the tasks is costly, so it is done only when the free amount has changed by a large
-/// share. Tasks are to blame if their growth since the last measurement explains most of the loss.
+/// Measuring is costly, so it is done only after a large change in free space. A task is stopped
+/// only if the tasks' growth since the last measurement explains most of the drop.
 struct DiskLedger {
     /// With less than this free, the largest writer is stopped.
     let floor: UInt64
@@ -52,7 +52,7 @@ struct DiskLedger {
             || free >= comfortable && free <= baselineFree / 4 * 3
     }
 
-    /// Whether to reset the baseline: a measurement was due, and space did not become short.
+    /// Whether to reset the baseline: a measurement was due, and space did not run low during it.
     func isSettled(before: UInt64, after: UInt64) -> Bool {
         isDue(free: before) && (before < comfortable || after >= comfortable)
     }

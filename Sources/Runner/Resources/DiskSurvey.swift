@@ -39,7 +39,7 @@ final class DiskSurvey {
         self.processes = processes
         startedMilliseconds = Files.written(paths.startedMark)?.milliseconds ?? 0
         walk = TreeWalk(Array(paths.log.utf8), opensDirectories: false)
-        // overlayfs stages copy-ups in its `work` directory.
+        // Count overlayfs's `work` directory too, where it stages copied files.
         folders = [
             paths.work.root, paths.work.overlayWork, "\(paths.layer)/work", "\(paths.layer)/upper",
         ]

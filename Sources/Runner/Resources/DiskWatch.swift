@@ -28,7 +28,7 @@ final class DiskWatch: Sendable {
     /// How fast tasks can fill a disk, through the page cache.
     private static let bytesPerSecondMax: UInt64 = 4 << 30
     private static let inodesPerSecondMax: UInt64 = 200_000
-    /// The longest wait between two checks: `fallocate` fills any disk at once.
+    /// The longest wait between checks; short, since `fallocate` can fill a disk at once.
     private static let intervalMax: Duration = .milliseconds(250)
 
     private let directory: String

@@ -22,7 +22,8 @@ final class MemoryWatch: Sendable {
         var namedUseAtStart: UInt64
         /// The bytes used by the shared cgroup's other tasks when this task was first seen.
         var othersAtStart: UInt64
-        /// The time and process list when a chunk's member was killed; `nil` once it is gone.
+        /// When a chunk's member was killed, and the chunk's PIDs then; `nil` once the member is
+        /// gone.
         var memberEnded: (time: ContinuousClock.Instant, processes: Set<pid_t>)?
     }
 
@@ -121,8 +122,8 @@ final class MemoryWatch: Sendable {
 
     /// Whether a task ran out of memory only because its node was overcommitted; all in bytes.
     ///
-    /// `others` must be at least half of `used`, or have grown by an eighth of it. Otherwise a
-    /// runaway task would wait for every small neighbor to end, only to fail then.
+    /// `others` must be at least half of `used`, or have grown by an eighth of it. Without this
+    /// bound, a runaway task would be retried after every small neighbor ends.
     static func isCrowdedOut(using used: UInt64, others: UInt64, atStart: UInt64, capacity: UInt64)
         -> Bool
     {
@@ -131,9 +132,8 @@ final class MemoryWatch: Sendable {
 
     /// Why the shared cgroup's largest task is killed: `.outOfMemory` or `.displaced`.
     ///
-    /// It is displaced if it would fit without the `--memory` tasks, and they use more than it does
-    /// or have grown into its memory. Slight growth beside a runaway task does not count. All in
-    /// bytes.
+    /// It is displaced if it would fit without the `--memory` tasks, and those either use more than
+    /// it does or have grown by an eighth of its use. Sizes are in bytes.
     static func cause(
         forUsing used: UInt64, ofShared shared: UInt64, named: UInt64, namedAtStart: UInt64,
         capacity: UInt64

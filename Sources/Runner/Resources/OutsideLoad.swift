@@ -17,7 +17,7 @@ package struct OutsideLoad: Sendable {
     /// Starts without a previous measurement.
     package init() {}
 
-    /// The outside load, from 0 to 1, sustained over the last two calls; may block.
+    /// The outside load, from 0 to 1, that lasted through the last two measurements; may block.
     package mutating func measure() -> Double {
         let processors = MachineShare.processors
         let rows = (Files.text("/proc/stat") ?? "").split(separator: "\n").filter {
@@ -56,7 +56,7 @@ package struct OutsideLoad: Sendable {
                 ours.insert(id)
             }
             parents[id] = pid_t(fields[1])
-            // init and systemd reap the monitors, and so inherit the CPU time of ended tasks.
+            // Skip init and systemd: they inherit ended tasks' CPU time by reaping conmon.
             guard id != 1, !name.hasPrefix("(systemd)"),
                 Int(fields[36]).map(processors.contains) == true
             else { continue }

@@ -18,7 +18,7 @@ final class Patrol<Subject: Sendable>: Sendable {
     /// Starts the thread.
     func start(_ name: String, _ check: @escaping Check) {
         let thread = Thread { [self] in
-            // Match the event loop's priority. Fails if rootless, where tasks are niced instead.
+            // Match the event loop's priority. A rootless node can't, and nices its tasks instead.
             _ = magpie_raise_thread_priority(10)
             while !isStopped.load(ordering: .relaxed) {
                 let subjects = all

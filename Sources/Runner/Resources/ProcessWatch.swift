@@ -10,7 +10,7 @@ struct ProcessWatch: Sendable {
     /// How fast tasks can start processes.
     private static let perSecondMax: UInt64 = 50_000
 
-    /// Three quarters of what the kernel allows: the rest is for the machine's other programs.
+    /// Three quarters of the kernel's process limit; the rest is for other programs.
     static var countMaxOfMachine: UInt64 {
         let limits = ["pid_max", "threads-max"].compactMap {
             Files.text("/proc/sys/kernel/\($0)").flatMap { UInt64($0) }

@@ -2,7 +2,7 @@ import Glibc
 import Model
 import Synchronization
 
-/// Kills the task that uses most when memory, disk or process IDs run out, and remembers why.
+/// Kills the heaviest user when memory, disk or process IDs run out, and remembers why.
 ///
 /// A task can use any of them up in milliseconds, so this cannot wait for the core. The core gets
 /// the cause when the container ends, and decides what becomes of the task.
@@ -63,9 +63,9 @@ final class ResourceWatch: Sendable {
         if pool.isShared(paths.id) { memoryPatrol.add(paths.id, paths) }
     }
 
-    /// Why an exited program was killed, or was about to be; may block.
+    /// Why an exited program was killed for its resource use, or was about to be; may block.
     func verdict(on paths: ContainerPaths, wasKilledByKernel: Bool) -> Verdict? {
-        // The program may have filled the disk between two checks.
+        // Check the disk again: the program may have filled it since the last check.
         if disk.space?.isShort == true { _ = checkDisk(diskPatrol.all) }
         if let verdict = verdicts.withLock({ $0[paths.id] }) { return verdict }
         guard wasKilledByKernel, memoryPatrol.remove(paths.id),

@@ -5,9 +5,9 @@ import Model
 /// Keeps all tasks of a node within its `--cpus` and `--memory`.
 ///
 /// The node's cgroup carries the CPU quota. Below it, each task with `--memory` has its own cgroup.
-/// All other tasks share one, which may use the memory that the former leave unused. Its kernel
-/// limit is a little higher, so that `MemoryWatch` picks the victim first. The runtime makes these
-/// cgroups; the pool sets their limits before a program starts.
+/// All other tasks share one, which may use the remaining memory. Its kernel limit is a little
+/// higher, so that `MemoryWatch` acts before the OOM killer. The runtime makes these cgroups; the
+/// pool sets their limits before a program starts.
 final class TaskPool: @unchecked Sendable {
     /// Why a limit on the shared cgroup could not be set.
     enum Failure: Error {

@@ -19,7 +19,7 @@ final class UsageMeter: @unchecked Sendable {
     /// A rate is taken over at least this long, so that a program's start-up does not count as load.
     private static let windowMin: Duration = .seconds(1)
 
-    /// Starts metering a container; an adopted one is metered from its first reading instead.
+    /// Starts metering a new container from zero; adopted containers skip this.
     func begin(_ container: ContainerID, at now: ContinuousClock.Instant) {
         lock.withLock { previous[container] = (now, 0) }
     }

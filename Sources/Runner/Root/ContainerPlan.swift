@@ -20,7 +20,7 @@ struct ContainerPlan {
     private var inputs: Overlay?
     /// The task's installed folders, once they are unpacked.
     private(set) var software: SoftwareMounts
-    /// Node files that are mounted last; all are read-only except `LeftoverNotes`.
+    /// Files of the node that are mounted last; read-only, except for `LeftoverNotes`.
     private(set) var ownFiles: [(source: String, target: String)] = []
 
     /// The host name that the task sees.

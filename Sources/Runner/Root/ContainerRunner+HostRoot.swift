@@ -1,5 +1,5 @@
 extension ContainerRunner {
-    /// Builds the root file system of tasks without an image; returns any note on `/etc` omissions.
+    /// Builds the root for tasks without an image; returns a note if its `/etc` omits files.
     ///
     /// Call it after `recover()`. A failure is reported by the first task that needs that root.
     package func describeHostRoot() -> String? {

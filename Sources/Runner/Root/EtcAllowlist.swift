@@ -30,8 +30,7 @@ enum EtcAllowlist {
         "pki/java", "pki/tls/certs", "pki/tls/cert.pem", "pki/tls/openssl.cnf",
     ]
 
-    /// Names that often hold credentials even where everybody can read them, and the files that each
-    /// task gets its own version of.
+    /// Names never copied: likely credentials, even if world-readable, and per-task files.
     private static let hiddenNames = [
         "private", "secrets", "*shadow*", "*.key", "*.keytab", "*.p12", "*.pfx", "*.password",
         "*.secret", "*credentials*", "*netrc", "*npmrc", "pip.conf", "gitconfig", "environment",

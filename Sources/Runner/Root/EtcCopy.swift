@@ -3,7 +3,7 @@ import Glibc
 
 /// Copies the public part of the host's `/etc` into a skeleton root file system.
 ///
-/// A copy, not a mount: root in a task could read any secret that is later put below a mount.
+/// A mount would be unsafe: root in a task could read any secret added to it later.
 struct EtcCopy {
     /// Every path that was examined; when one changes, the copy is outdated.
     private(set) var sources = FileStamps()
@@ -136,7 +136,7 @@ struct EtcCopy {
     }
 
     private mutating func omit(_ path: [String], _ reason: String) {
-        // Each task has its own version of these.
+        // Don't report these files as omitted: each task gets its own version.
         let own = ["hosts", "hostname", "resolv.conf", "mtab"]
         guard path.count != 2 || !own.contains(path[1]) else { return }
         omissions.append("\(Files.path(path).debugDescription) (\(reason))")

@@ -26,8 +26,8 @@ struct LayerFiles {
                 chmod("\(settings)/\(name)", 0o644)
             }
         }
-        // A directory in the layer overrides the mode and owner of the one below it, so a crafted
-        // symlink or home path must not give access to another user's directory.
+        // A directory created in the layer overrides the image's mode and owner. So don't let a
+        // crafted symlink or home path redirect it onto another user's directory.
         let isTmpSafe = plan.spec.account == nil || lower.resolve("/tmp") == ["tmp"]
         if isTmpSafe, lower.entry("/tmp")?.mode != S_IFDIR | 0o1777,
             let tmp = try makeDirectory("/tmp")
@@ -35,7 +35,7 @@ struct LayerFiles {
             chmod(tmp, 0o1777)
         }
         let user = plan.account.user
-        // An image may name a home that cannot exist; docker runs such a task, too.
+        // Ignore failure, as docker does: an image may name a home that cannot be created.
         if plan.tree.entry(user.home) == nil, lower.entry(user.home) == nil,
             let home = try? makeDirectory(user.home)
         {
@@ -51,7 +51,7 @@ struct LayerFiles {
         linkBelowHome(in: &tree)
     }
 
-    /// Links paths sent from the submitter's home into the task's home, where programs look.
+    /// Makes paths uploaded from the submitter's home appear in the task's home, by symlinks.
     private func linkBelowHome(in tree: inout RootTree) {
         let (user, software) = (plan.account.user, plan.spec.software)
         guard let local = plan.spec.localHome.map(Files.components), !local.isEmpty,

@@ -34,7 +34,7 @@ struct ReadOnlyCheck {
     /// Whether another mount lies over this one, as a volume at `/dev/shm` does over the default.
     private func isHidden(_ line: Line) -> Bool {
         if lines.contains(where: { $0.parent == line.id && $0.point == line.point }) { return true }
-        // A mount is also hidden if a sibling of it or of an ancestor is mounted above it.
+        // Also hidden if it or an ancestor has a sibling mounted on an enclosing directory.
         let ancestors = sequence(first: line) { child in lines.first { $0.id == child.parent } }
         return ancestors.prefix(lines.count).contains { mount in
             lines.contains {

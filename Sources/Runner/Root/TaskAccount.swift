@@ -18,7 +18,7 @@ struct TaskAccount {
     init(_ wanted: String?, in tree: RootTree) throws(RunnerError) {
         var user = ProcessUser.root
         if let account = tree.account {
-            // The submitter chooses the root file system, so trust it only for the home directory.
+            // The submitter controls this passwd file, so take only the home directory from it.
             let passwd = tree.read("/etc/passwd", limit: UserLookup.fileSizeBytesMax) ?? []
             let lookup = UserLookup(passwd: String(decoding: passwd, as: UTF8.self), group: "")
             user = ProcessUser(

@@ -4,7 +4,7 @@ import OperatingSystem
 
 /// The cgroup of a user's systemd instance, in which a rootless node creates its cgroups.
 ///
-/// They are siblings of the daemon's unit, which systemd could not restart if they were children.
+/// They are siblings of the daemon's unit, since systemd cannot restart a unit with child cgroups.
 enum DelegatedGroup {
     private static let controllers: Set<Substring> = ["cpu", "memory", "pids"]
     /// How long systemd may take to move a process.
@@ -33,7 +33,7 @@ enum DelegatedGroup {
 
     /// Moves this process from a login's cgroup to the user's systemd, if lingering is enabled.
     ///
-    /// The daemon stays in any other cgroup, such as a Slurm job's.
+    /// A daemon in any other cgroup, such as a Slurm job's, stays there.
     static func enter() {
         guard own?.hasPrefix("/user.slice/user-\(user).slice/session-") == true, lingers,
             hasControllers == true,

@@ -39,7 +39,7 @@ enum RootlessSetup {
                 return "install newuidmap and newgidmap with: apt-get install uidmap"
             }
             if name == nil { return "add an entry for UID \(user) to /etc/passwd" }
-            // Append to the files directly: usermod fails for a directory-service user.
+            // Advise editing the files: usermod fails for a directory-service user.
             let ends = (subordinateUsers + "\n" + subordinateGroups).split(
                 whereSeparator: \.isNewline
             ).map {
@@ -107,9 +107,10 @@ enum RootlessSetup {
         return "\(said)\(cause) run the daemon as root, or with --no-tasks"
     }
 
-    /// Installs a profile that lets the launcher make user namespaces, also after an upgrade.
+    /// The command that installs an AppArmor profile allowing the launcher user namespaces.
     ///
-    /// Source: Ubuntu 24.04's release notes, "Unprivileged user namespace restrictions".
+    /// The profile survives upgrades. Source: Ubuntu 24.04's release notes, "Unprivileged user
+    /// namespace restrictions".
     static func appArmorCommand(for launcher: String) -> String {
         // Replace bytes that are special to the shell or AppArmor with the wildcard `?`.
         let path = String(

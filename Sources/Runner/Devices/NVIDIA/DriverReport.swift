@@ -36,7 +36,7 @@ package struct DriverReport: Equatable, Sendable {
 
     init(failure: String) { self.failure = failure }
 
-    /// Reads the output and the errors of one run; a lost card may come with any exit code.
+    /// Parses one `nvidia-smi` run; lost cards are detected whatever the exit code.
     init(_ output: String, code: Int32) {
         let lines = output.utf8.split(separator: UInt8(ascii: "\n")).map {
             String(decoding: $0.drop { $0 <= UInt8(ascii: " ") }, as: UTF8.self)
@@ -79,7 +79,7 @@ package struct DriverReport: Equatable, Sendable {
             String.init)
     }
 
-    /// A product's name without its brand, its form and its memory.
+    /// A product's name without brand, form factor and memory size.
     static func model(of product: String) -> String {
         let words = product.split { $0 == " " || $0 == "-" }.filter { word in
             !["NVIDIA", "Tesla", "GeForce", "Quadro", "Generation", "GPU", "Edition"].contains(word)

@@ -17,7 +17,7 @@ package struct GPUCensus: Sendable {
     /// The indexes or UUIDs of the GPUs named by `--exclude-gpu`.
     private let excluded: [String]
     private let visible: String?
-    /// Every card that the driver has described, in the order of their first indexes.
+    /// Every card that the driver ever reported, ordered by the index it first had.
     private var known: [DriverReport.Card] = []
     /// The latest successful report.
     private var answer: DriverReport?
@@ -55,7 +55,7 @@ package struct GPUCensus: Sendable {
 
     /// The usable cards; without any driver report, each device node counts as a card.
     package var roll: Roll {
-        // Only the driver knows which card a UUID or an index means.
+        // A GPU given by UUID or index cannot be identified until the driver answers.
         if isWaiting && (!excluded.isEmpty || visible != nil)
             || answer == nil && excluded.contains(where: { $0.hasPrefix("GPU-") })
         {
@@ -135,7 +135,7 @@ package struct GPUCensus: Sendable {
             + "(over ssh: client cluster up \(host) --set exclude-gpu+=\(index))"
     }
 
-    /// Describes the offered GPUs; `tasks` has the task PIDs on each device during the query.
+    /// Describes the offered GPUs; `tasks` lists the tasks' PIDs on each device.
     package func readings(of inventory: DeviceInventory, tasks: [Device: [Int32]]) -> [GPUReading] {
         inventory.offered.compactMap { entry in
             guard let card = card(of: entry) else { return nil }
@@ -145,10 +145,10 @@ package struct GPUCensus: Sendable {
             if failure == nil {
                 (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
             } else {
-                // Processes from the last report count as using the card while they live.
+                // Assume that the last report's processes use the card until they exit.
                 processes.removeAll { !Files.exists("/proc/\($0.id)") }
             }
-            // A PID missing from our `/proc` may belong to the card's task.
+            // A PID missing from our `/proc` may be the task's, so don't count it as outside.
             let outsiders = processes.filter { process in
                 tasks[entry.device].map {
                     !$0.contains(process.id) && Files.exists("/proc/\(process.id)")
@@ -175,7 +175,7 @@ package struct GPUCensus: Sendable {
         // Another vendor's GPUs do not need this driver.
         let needsDriver = offersCard || gpus.isEmpty
         if isWaiting { return needsDriver ? MachineFault(.gpuDriverAwaited) : nil }
-        // WSL has a driver, and no device node for a card.
+        // Check `known` too: under WSL, cards have no device node.
         if let failure, !known.isEmpty || GPUDriver.hasCard {
             return isMismatch && needsDriver
                 ? MachineFault(.gpuDriverMismatch) : MachineFault(.gpuDriverFailing, failure)
@@ -191,7 +191,7 @@ package struct GPUCensus: Sendable {
         answer?.cards.contains { $0.uuid == uuid && !$0.needsReset } == false
     }
 
-    /// Names a process and its owner; a user namespace hides owners, so the cgroup is used then.
+    /// Names a process and its owner, which a rootless node reads from the process's cgroup.
     private static func describe(_ process: DriverReport.Process) -> String {
         var owner = Files.owner(ofEntry: "/proc/\(process.id)")
         if let rootless = RootlessUser.current {

@@ -4,7 +4,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Queries NVIDIA's driver through `nvidia-smi`, which hangs unkillably when a GPU does.
+/// Queries NVIDIA's driver through `nvidia-smi`, which is unkillable while a GPU hangs.
 package final class GPUDriver: Sendable {
     private enum State {
         case idle
@@ -57,9 +57,9 @@ package final class GPUDriver: Sendable {
     /// Whether the device node of unified memory exists, which every CUDA program opens.
     static var hasUVMNode: Bool { Files.exists("/dev/nvidia-uvm") }
 
-    /// Creates the device nodes that CUDA creates on first use, but cannot inside a task.
+    /// Creates the device nodes that CUDA would create on first use, which fails inside a task.
     ///
-    /// The helper is setuid, so call this before entering a user namespace.
+    /// This runs a setuid helper, so call it before entering a user namespace.
     package static func makeNodes() {
         guard let helper = Programs.locate("nvidia-modprobe") else { return }
         let count = Files.names(in: "/proc/driver/nvidia/gpus").count

@@ -23,7 +23,7 @@ package struct BlobDisk: Sendable {
 /// Decides whether a transfer may use more disk space, and when to remove leftover blobs.
 package final class BlobSpace: @unchecked Sendable {
     let budgetBytes: UInt64
-    /// Whether the operator has set the budget, which then applies to unfetched results too.
+    /// Whether the operator set the budget; only then does it cover unfetched results.
     let isBudgetStrict: Bool
 
     private let directory: String
@@ -115,7 +115,7 @@ package final class BlobSpace: @unchecked Sendable {
         return presentShortage(for: diskBytes)
     }
 
-    /// Blocks, with a timeout, until `diskBytes` fit, if dropping stored trees could make room.
+    /// Waits a limited time for the core to drop trees until `diskBytes` fit, if that can help.
     func awaitRoom(for diskBytes: UInt64) {
         let end = ContinuousClock.now + limits.roomWait
         while let disk, blobs.usage.durableBytes >= disk.significantBytes,
@@ -164,7 +164,7 @@ package final class BlobSpace: @unchecked Sendable {
         return overflows ? .max : bytes
     }
 
-    /// Advice for a full store; raising the budget above its default would only fill the disk.
+    /// Advice for a full store; it suggests a larger budget only if that is below the default.
     private var remedy: String {
         let disk = DiskSpace(of: directory)?.totalSizeBytes ?? .max
         return budgetBytes < BlobSpace.usualBudgetBytes(in: directory)

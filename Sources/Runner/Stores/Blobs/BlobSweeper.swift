@@ -53,7 +53,7 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// Removes the trees whose serial has not changed, and reports the usage afterwards.
+    /// Removes trees unless they were committed again meanwhile, then reports the usage.
     func drop(_ trees: [StoredTree]) {
         lock.withLock { pendingDrops += trees }
         queue.add { [self] in

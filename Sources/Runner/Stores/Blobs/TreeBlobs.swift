@@ -108,7 +108,7 @@ final class TreeBlobs: @unchecked Sendable {
             guard (try? read(digest)) != nil else { return nil }
             lock.withLock { _ = unverified.remove(digest) }
         }
-        // Blobs only move from staged to durable, so this order cannot miss one.
+        // Look in `staged` first, so that a blob moving to `durable` is not missed.
         if let diskBytes = staged.diskBytes(of: digest) { return (true, diskBytes) }
         return durable.diskBytes(of: digest).map { (false, $0) }
     }
@@ -177,7 +177,7 @@ final class TreeBlobs: @unchecked Sendable {
         } catch {
             // Another commit has moved it meanwhile.
             if durable.sizeBytes(of: digest) != nil { return }
-            // After a failed fsync the kernel may drop the data, and reports the error only once.
+            // Discard the blob: a failed fsync may lose data, and a retry would not report it.
             lock.withLock { unlinkStaged(digest) }
             throw error
         }

@@ -10,7 +10,7 @@ package enum BlobStoreEvent: Hashable, Sendable {
     case stored(StoredTree)
     /// Trees were damaged, and are no longer stored.
     case lost([BlobDigest])
-    /// A tree is damaged; its intact blobs stay until a drop or repair; also sent at startup.
+    /// A tree is damaged, or was at startup; its intact blobs stay until a drop or repair.
     case damaged(StoredTree)
     /// How much space the trees take.
     case usage(usedBytes: UInt64)
@@ -80,7 +80,7 @@ final class TreeCatalog: @unchecked Sendable {
 
     // MARK: Changes
 
-    /// Gives a stored tree a new serial; returns `false` when it is not stored.
+    /// Marks a tree as stored again, with a new serial; returns `false` if it is not stored.
     func renew(_ tree: BlobDigest) -> Bool {
         lock.withLock {
             guard let record = records[tree] else { return false }
@@ -104,7 +104,7 @@ final class TreeCatalog: @unchecked Sendable {
         lock.withLock { announce(record) }
     }
 
-    /// Removes the records whose serial has not changed; returns their trees.
+    /// Removes the records of trees that were not stored again meanwhile; returns those trees.
     ///
     /// The caller syncs the folder before it removes their blobs.
     func remove(_ wanted: [StoredTree], areLost: Bool) -> [BlobDigest] {

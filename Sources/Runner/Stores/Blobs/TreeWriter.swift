@@ -8,7 +8,7 @@ package import Model
 package final class TreeWriter: BlobSink, @unchecked Sendable {
     /// Where a tree comes from.
     package enum Purpose: Sendable {
-        /// From a task on this node. It has no other copy, so it is subject to no budget, and may use a
+        /// From a task on this node; as the only copy, it is exempt from the budget and may use a
         /// little of the disk's reserve.
         case outputs
         /// From a client or a peer. It is verified, and subject to the budget and the disk's reserve.
@@ -172,7 +172,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
                 + "not \(tree.entryCount) and \(tree.sizeBytes) as stated")
     }
 
-    /// Syncs content, then names, then the record: each is on disk before anything relies on it.
+    /// Fsyncs the blobs, their folder, then the record, so that a recorded tree survives a crash.
     private func record(_ tree: BlobDigest, diskBytes: UInt64) throws(BlobError) {
         do throws(BlobError) {
             try store.prepareForWriting()

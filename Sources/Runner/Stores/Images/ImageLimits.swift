@@ -1,4 +1,4 @@
-/// How large images may be; each bound is checked before anything of that size is held or written.
+/// Size limits for images; each is checked before the data is buffered or written.
 package struct ImageLimits: Hashable, Sendable {
     /// The largest manifest or index, in bytes; registries refuse more than 4 MiB.
     package var manifestSizeBytesMax = 4 << 20

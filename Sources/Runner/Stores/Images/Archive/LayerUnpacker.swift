@@ -174,7 +174,7 @@ struct LayerUnpacker: ~Copyable {
         case .blockDevice: kind = S_IFBLK
         default: kind = S_IFIFO
         }
-        // overlayfs treats character device 0:0 as a whiteout.
+        // Skip character device 0:0, which overlayfs would treat as a deleted file.
         if kind == S_IFCHR, entry.major == 0, entry.minor == 0 { return }
         let result = magpie_make_node(
             parent.number, FileName(name).text, kind | 0o600, entry.major, entry.minor)
@@ -281,7 +281,7 @@ struct LayerUnpacker: ~Copyable {
         }
     }
 
-    /// Whether an xattr may be set; overlay xattrs would affect the container's overlayfs.
+    /// Whether an xattr may be set; overlayfs's own are refused, as they would alter the mount.
     static func isAllowed(_ name: String) -> Bool {
         name == "security.capability"
             || (name.hasPrefix("user.") && !name.hasPrefix("user.overlay."))

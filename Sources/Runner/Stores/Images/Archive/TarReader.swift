@@ -106,7 +106,7 @@ struct TarReader {
         let skipped = try stream.skip(padding)
         defer { padding = 0 }
         if skipped == padding { return true }
-        // Some writers omit the final padding; truncation exactly there is unlikely.
+        // Some writers omit the final padding, so fail only if it is partly there.
         guard !needsEnd || skipped == 0 else { throw truncated }
         return false
     }
@@ -215,7 +215,7 @@ struct TarHeader {
     init?(_ block: [UInt8]) {
         self.block = block
         var sum: Int64 = 0
-        // Old writers summed signed bytes.
+        // Accept a signed checksum too, as old tar programs wrote it.
         var signedSum: Int64 = 0
         for index in 0..<512 {
             let byte = (148..<156).contains(index) ? 32 : block[index]

@@ -18,7 +18,7 @@ struct TarSparseMap {
 
     /// Reads the map of the member whose header was just read; `nil` if the file is not sparse.
     ///
-    /// `stored` is the member's byte count; the size of a map in front of the data is subtracted.
+    /// `stored` is the member's byte count, and is reduced by any map that precedes the data.
     static func read(
         _ header: TarHeader, _ records: TarRecords, from stream: ByteStream, stored: inout UInt64
     ) throws(ImageError) -> TarSparseMap? {

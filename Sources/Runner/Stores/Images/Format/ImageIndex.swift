@@ -64,7 +64,7 @@ struct ImageIndex {
                     + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but this "
                     + "node is \(Platform.current)")
         }
-        // Other platforms of the same image, or copies of its manifest, are not ambiguous.
+        // Only a different image is a rival, not a copy or another platform of the best one.
         let rivals = fitting.map(\.entry).filter {
             $0.blob.digest != best.entry.blob.digest
                 && ($0.platform.isEmpty

@@ -128,7 +128,7 @@ package enum Compression: Hashable, Sendable, CaseIterable {
         } else if let first = magic.first, first & 0xF0 == 0x50,
             magic.dropFirst().starts(with: [0x2A, 0x4D, 0x18])
         {
-            // A skippable frame, as pzstd writes first.
+            // A zstd skippable frame, with which pzstd's output begins.
             self = .zstd
         } else {
             self = .none

@@ -20,10 +20,10 @@ enum Platform {
         name == architecture || name == kernelName
     }
 
-    /// How well `OS/ARCHITECTURE[/VARIANT]` fits: 0 is best, `nil` does not run here.
+    /// How well `OS/ARCHITECTURE[/VARIANT]` fits: 0 is best, `nil` if it cannot run here.
     ///
-    /// The baseline is best, as with docker: an image runs on every node of the cluster, and their
-    /// processors may differ.
+    /// The baseline variant ranks best, as with docker, since the image must also run on nodes with
+    /// other processors.
     static func rank(of platform: String, variants: [String]) -> Int? {
         let parts = platform.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count >= 2, parts[0] == "linux", runs(architecture: String(parts[1])) else {

@@ -38,7 +38,7 @@ final class RegistryPull {
             do {
                 found = try resolve(name, in: repository)
             } catch let error where error.code == .notFound || error.code == .denied {
-                // Some registries answer "denied" for a repository that does not exist.
+                // Try the next repository: some registries answer "denied" for a missing one.
                 first = first ?? error
                 continue
             }
@@ -71,7 +71,7 @@ final class RegistryPull {
     }
 
     private func copy(_ source: String, _ bytes: [UInt8]) throws(ImageError) {
-        // Skopeo converts older kinds of manifest, which are not read here.
+        // An older manifest format fails to parse here; skopeo converts it.
         if let manifest = try? ImageManifest(bytes, limits: limits) {
             totalBytes = manifest.blobs.reduce(0) { $0 + $1.sizeBytes }
             for layer in manifest.layers.map(\.blob) where blobs.has(layer) {

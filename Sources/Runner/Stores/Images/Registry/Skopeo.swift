@@ -71,7 +71,7 @@ struct Skopeo {
         let child: Child
         let errors: Descriptor
         do throws(SystemError) {
-            // A pipe, not a file: skopeo must be able to say that the disk is full.
+            // Read errors from a pipe: a file could not record that the disk is full.
             errors = try skopeo.pipe(\.errors)
             child = try skopeo.start()
         } catch {
@@ -100,9 +100,9 @@ struct Skopeo {
         }
     }
 
-    /// Lets the bundled skopeo run on a host that has no signature policy.
+    /// Options that let the bundled skopeo run on a host without a signature policy.
     ///
-    /// It then accepts every image, as it does under the policy that comes with Debian's package.
+    /// It then accepts every image, as under Debian's default policy.
     private var policyOptions: [String] {
         let isAbsent = access("/etc/containers/policy.json", F_OK) != 0 && errno == ENOENT
         return isAbsent && PortableBuild.contains(program) ? ["--insecure-policy"] : []

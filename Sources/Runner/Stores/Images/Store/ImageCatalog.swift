@@ -274,7 +274,7 @@ struct ImageCatalog {
             }
             let path = "\(directory)/unpacked/\(folder)"
             if !ImageCatalog.isOurs(path) {
-                // Removing these files needs the rootless node's former ID mapping.
+                // This daemon may lack the old ID mapping needed to remove these files.
                 notices.append(
                     "an image was unpacked under a different UID mapping; files that this daemon "
                         + "cannot remove remain in "

@@ -82,7 +82,7 @@ extension ImageStore {
         let scan: ArchiveScan
         var copied: BlobDescriptor?
         if compression == .gzip {
-            // A gzip archive is used as the layer; scan the copy, which cannot change.
+            // A gzip archive becomes the layer as it is. Scan a private copy, which cannot change.
             let stream = try decompressed(path, .none, subject: path, copyingTo: sink)
             let digest = try stream.finish(sizeBytesMax: limits.blobSizeBytesMax)
             copied = BlobDescriptor(digest: digest, sizeBytes: stream.countBytes)
@@ -166,7 +166,7 @@ extension ImageStore {
         let input = try Descriptor(plain, to: "open")
         let packed = "\(work)/layer.tar.gz"
         let sink = try Files.create(packed)
-        // Level 1 takes a quarter of the default's time, for a twelfth more bytes.
+        // gzip level 1 is four times as fast as the default, and only 8 % larger.
         let stream = try ByteStream(
             program: gzip, ["-n1c"], input: input, subject: "the layer", copyingTo: sink,
             failure: .failed, until: deadline)

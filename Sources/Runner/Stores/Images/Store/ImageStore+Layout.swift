@@ -10,7 +10,7 @@ extension ImageStore {
 
     /// Imports an image from a layout, verifying each blob.
     ///
-    /// With `isOurs` the layout's files may be moved instead of copied.
+    /// If `isOurs`, the layout's files may be moved instead of copied.
     func importLayout(
         at path: String, as name: ImageName?, in work: String, isOurs: Bool
     ) throws(ImageError) -> ImageDigest {
