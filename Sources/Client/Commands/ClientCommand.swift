@@ -8,7 +8,7 @@ import Model
 import Setup
 import Slurm
 
-/// Runs the program `client` with this process's arguments; returns when it has done what they ask for.
+/// Runs the `client` program with this process's arguments.
 package func runClient() async { await ClientCommand.main() }
 
 /// The client's command line.

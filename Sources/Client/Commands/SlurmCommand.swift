@@ -9,7 +9,7 @@ import Model
 import OperatingSystem
 import Workspace
 
-/// `client slurm`: Slurm's commands, which `SlurmTool` runs before this is parsed.
+/// `client slurm`: only help and `env`, since `SlurmTool` runs the tools before parsing.
 struct SlurmCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "slurm", abstract: "Use Slurm's commands and job scripts.",
@@ -20,8 +20,8 @@ struct SlurmCommand: ParsableCommand {
             """,
         subcommands: [SlurmEnvCommand.self])
 
-    /// Re-executes `client -N NODE slurm TOOL …` with the node in `MAGPIE_NODE`, which `salloc`'s
-    /// shell inherits.
+    /// Re-executes `client -N NODE slurm TOOL …` with `MAGPIE_NODE=NODE`, so that `salloc`'s shell
+    /// inherits the node.
     ///
     /// After the tool's name, `-N` is Slurm's own option.
     static func restartIfNodeIsGiven(_ words: [String]) throws {

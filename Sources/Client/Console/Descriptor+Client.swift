@@ -4,7 +4,7 @@ package import OperatingSystem
 
 /// Descriptors whose failures end the client.
 extension Descriptor {
-    /// Owns the close-on-exec result of a system call; throws "cannot `action`" if negative.
+    /// Wraps a system call's descriptor and sets close-on-exec; throws if the call failed.
     package convenience init(_ number: Int32, to action: @autoclosure () -> String) throws {
         guard number >= 0 else { throw ClientFailure(errno: errno, to: action()) }
         _ = fcntl(number, F_SETFD, FD_CLOEXEC)

@@ -9,7 +9,7 @@ package enum Keyboard {
     /// Calls back with the result of each read, on a thread of its own, until the input ends.
     package static func listen(_ handler: @escaping @Sendable (String) -> Void) {
         guard isPresent else { return }
-        // In a background job, reading then fails instead of stopping the process.
+        // Ignore SIGTTIN, so that a read in the background doesn't stop the process.
         signal(SIGTTIN, SIG_IGN)
         Thread.detachNewThread {
             var bytes = [UInt8](repeating: 0, count: 256)

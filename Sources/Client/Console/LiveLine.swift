@@ -18,7 +18,7 @@ package final class LiveLine: Sendable {
         var drawn: String?
         /// The line that currently owns the display.
         weak var owner: LiveLine?
-        /// Whether the cursor is behind output without a line end, which a redraw would erase.
+        /// Whether the last output lacks a newline, so that a redraw would erase it.
         var isLineOpen = false
 
         mutating func draw(_ text: String) {
@@ -83,7 +83,7 @@ package final class LiveLine: Sendable {
     /// Writes a task's output above the line.
     package static func deliver(_ bytes: [UInt8], to descriptor: Int32) throws(WriteFailure) {
         guard isatty(descriptor) != 0 else {
-            // The pipe's reader may print to the same terminal; the next tick redraws the line.
+            // Erase the line until the next tick: the pipe's reader may print to the terminal.
             if Descriptor(borrowing: descriptor).type == S_IFIFO { whileHidden {} }
             return try Output.deliver(bytes, to: descriptor)
         }

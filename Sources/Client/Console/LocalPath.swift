@@ -24,7 +24,7 @@ package struct LocalPath {
             where: \.isAbsolutePath)
     }
 
-    /// The `S_IFMT` bits of what the path leads to; `nil`, with `errno` set, if it leads nowhere.
+    /// The file type (`S_IFMT`), following symlinks; `nil`, with `errno` set, on failure.
     package var type: mode_t? { Files.target(path).map { $0.st_mode & S_IFMT } }
 
     /// The absolute path without links.

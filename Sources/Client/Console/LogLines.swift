@@ -1,7 +1,7 @@
 package import ControlAPI
 import Foundation
 
-/// Turns the frames of a task's log into what is printed: with times, tags and whole lines as needed.
+/// Formats a task's log frames for printing: adds times and tags, and keeps lines whole.
 package struct LogLines {
     /// Bytes for standard output or standard error.
     package typealias Piece = (isError: Bool, bytes: [UInt8])

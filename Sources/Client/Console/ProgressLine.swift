@@ -3,7 +3,7 @@ package struct ProgressLine {
     /// What is being done, in ASCII.
     var label: String
     var doneBytes: UInt64 = 0
-    /// `nil` while it is unknown; the line then has no bar and no time.
+    /// The total size; if `nil` (unknown), the line has no bar and no time.
     var totalBytes: UInt64?
     var bytesPerSecond = 0.0
 

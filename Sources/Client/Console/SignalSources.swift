@@ -1,7 +1,7 @@
 package import Dispatch
 import Glibc
 
-/// Signals that call back instead of ending the client.
+/// Installs signal handlers that call a closure.
 package enum SignalSources {
     /// The termination signals to handle: SIGTERM and SIGHUP.
     ///

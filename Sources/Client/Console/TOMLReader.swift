@@ -36,7 +36,7 @@ package struct TOMLReader {
     private var rest: ArraySlice<Unicode.Scalar>
     private var line = 1
 
-    /// Word processors replace straight quotes with curly ones.
+    /// Maps opening to closing quotes, including word processors' curly ones.
     private static let quotes: [Unicode.Scalar: Unicode.Scalar] = [
         "\"": "\"", "'": "'", "\u{201C}": "\u{201D}", "\u{2018}": "\u{2019}",
     ]

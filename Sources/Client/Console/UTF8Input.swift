@@ -20,7 +20,7 @@ package enum UTF8Input {
         }
     }
 
-    /// Bytes as `printf` takes them: those that are not printable ASCII in octal.
+    /// Escapes bytes for `printf`: all but printable ASCII become octal.
     private static func shown(_ bytes: [UInt8]) -> String {
         bytes.map { byte in
             if (0x20..<0x7F).contains(byte) { return String(UnicodeScalar(byte)) }

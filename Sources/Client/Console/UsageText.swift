@@ -41,7 +41,7 @@ package enum UsageText {
         return "\(bytes)"
     }
 
-    /// A size in the unit that suits it, powers of 1,024.
+    /// Formats a size in the best binary unit, such as MiB.
     package static func bytes(_ bytes: UInt64) -> String {
         let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"]
         var number = Double(bytes)

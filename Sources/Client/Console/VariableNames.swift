@@ -12,7 +12,7 @@ package enum VariableNames {
         ARRAY_ CLUSTER_NAME CONF CPU GPU GTIDS JOB JWT LAUNCH_ LOCALID MEM_ NNODES NODE NPROCS NTASKS OPEN_MODE
         OVERCOMMIT PROCID RESTART_COUNT SRUN_ STEP SUBMIT_ TASK
         """
-    /// Variables with paths of this machine, which a job outside the shared folders does not have.
+    /// Variables with local paths, which only a job in a shared folder can use.
     package static let localPaths: Set = [
         "HOME", "PATH", "PWD", "OLDPWD", "TMPDIR", "VIRTUAL_ENV", "CONDA_PREFIX", "LD_PRELOAD",
         "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_RUNTIME_DIR", "BASH_ENV",
@@ -39,7 +39,7 @@ package enum VariableNames {
         "_HCA", "_HCA_LIST", "_IF_EXCLUDE", "_IF_INCLUDE", "_IFACE", "_IFNAME", "_NET_DEVICES",
     ]
 
-    /// Whether a variable names network devices of this machine, other than those that every task has.
+    /// Whether a variable selects a local network device that tasks may lack.
     package static func choosesNetwork(_ name: String, _ value: String) -> Bool {
         networkLibraries.contains(where: name.hasPrefix)
             && networkEndings.contains(where: name.uppercased().hasSuffix)

@@ -80,7 +80,7 @@ struct ClusterDownCommand: ParsableCommand {
     private func delete(_ hosts: HostGroup) throws {
         hosts.filter { $0.report != nil }.each { try $0.ask(.delete) }
         hosts.filter { $0.isRoot == true }.each { try $0.uninstall() }
-        // One at a time: of hosts that share a home folder, the last removes the programs.
+        // Run serially: where hosts share a home folder, the last one removes the programs.
         hosts.filter { $0.isRoot == false }.each(width: 1) { try $0.uninstall() }
         for session in hosts where session.facts == nil {
             session.say(
@@ -93,7 +93,8 @@ struct ClusterDownCommand: ParsableCommand {
         let gone = hosts.filter { $0.failure == nil || force && $0.facts == nil }
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
-            // Keep other logins to a host that had no member: they may have a node.
+            // Also forget other logins to a removed host, but only if it ran a cluster member.
+            // Otherwise they may have nodes of their own.
             return !gone.contains {
                 $0.host == host
                     || $0.report?.cluster != nil && $0.host.host == host?.host

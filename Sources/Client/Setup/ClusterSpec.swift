@@ -77,7 +77,7 @@ struct ClusterSpec {
         }
     }
 
-    /// Appends the `+=` values to the host's settings, or else to its `present` options.
+    /// Appends the `+=` values to each option's new value, or else to its `present` one.
     mutating func extend(_ present: HostOptions, of host: SSHHost) {
         for (option, added) in additions {
             let old = options(of: host)[option] ?? present[option] ?? []
@@ -88,7 +88,7 @@ struct ClusterSpec {
 
     /// Validates each setting; `objection` returns the daemon's error for it, if any.
     func check(by objection: (Setting) throws -> String?) throws {
-        // Double the `+=` values, so that the daemon rejects options that aren't lists.
+        // Pass each `+=` value twice: the daemon refuses that unless the option is a list.
         let added = additions.map { Setting(option: $0, values: $1 + $1, place: "--set") }
         for setting in settings + added {
             if let cause = try objection(setting) {

@@ -191,7 +191,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
         let members = hosts.filter { $0.report?.cluster == cluster }.map(\.host.node)
         let isSame = former.contains(where: members.contains)
         let kept = former.filter { node in
-            // A saved host without a session is an alias: drop it unless some host failed.
+            // A saved name that got no ssh session is an alias of a listed host. Drop it if no host
+            // failed.
             let session = hosts.first { $0.host.node == node }
             let isUnknown =
                 session.map { $0.report == nil && $0.failure != nil } ?? hosts.haveFailed

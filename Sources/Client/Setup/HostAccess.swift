@@ -44,7 +44,7 @@ struct HostAccess {
             }
             if installs { session.failure = facts.obstacle }
         }
-        // `--rootless` must not hide root's nodes on the hosts that were not named.
+        // Apply `--rootless` only to named hosts, or it would hide root's nodes on others.
         let wantsRootless = wantsRootless && known.isEmpty
         let mayObserve = onlyLooks && givenPassword == nil
         group.each { session in

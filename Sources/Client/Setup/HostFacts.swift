@@ -46,7 +46,9 @@ struct HostFacts {
             + "2.34, as in Debian 12, Ubuntu 22.04 or RHEL 9"
     }
 
-    /// Keeps an existing node's privileges; `isForNewNode` ignores files left by a failed `up`.
+    /// Whether to run the node as root; an existing node keeps its privileges.
+    ///
+    /// `isForNewNode` ignores files left by a failed `up`.
     func rights(wantsRootless: Bool, isForNewNode: Bool) -> Rights {
         if values["uid"] == "0" { return .root }
         if wantsRootless || hasOwnNode { return .rootless }

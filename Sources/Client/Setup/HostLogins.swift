@@ -50,7 +50,7 @@ final class HostLogins {
     private func ask(_ session: HostSession, among group: HostGroup) {
         guard let refusal = session.refusal else { return }
         guard Self.canAsk(after: refusal) else { return Self.giveUp(session, refusal.message) }
-        // The timeout includes the time for which a jump host's prompt waits.
+        // Use a long timeout, since it also covers the wait at a jump host's prompt.
         let patient = ["ConnectTimeout=\(ChildProcess.silenceMax.components.seconds)"]
         let settings =
             refusal.isByGateway ? patient : session.gateway.flatMap { shared[$0]?.settings } ?? []

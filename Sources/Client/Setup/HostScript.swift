@@ -4,7 +4,7 @@ import ControlAPI
 ///
 /// Each becomes one line for a POSIX `sh`. Only numbers and a build's name are inserted unquoted.
 enum HostScript {
-    /// Precedes each command, so that a password which sudo has not read is never run.
+    /// Marks each command line, so that a password left unread by sudo is never executed.
     static let tag = "magpie-run:"
     /// The command that runs tagged lines from standard input; valid in every login shell.
     static let shell =
@@ -79,7 +79,7 @@ enum HostScript {
         mkdir -p "$base/builds" "$base/hosts/$host" && df -Pk "$base/builds"
         """#
 
-    /// Unpacks an archive from standard input, consuming all of it so that none runs as a command.
+    /// Unpacks an archive from standard input, and drains it so that the shell runs none of it.
     static func unpack(sizeBytes: Int, isCompressed: Bool) -> String {
         #"""
         part=$base/hosts/$host/part.$$;

@@ -50,7 +50,7 @@ final class HostSession: @unchecked Sendable {
         isEmpty = facts?.mayHaveNode == false
     }
 
-    /// Gets these privileges unless sudo needs a password; `mayObserve` accepts read-only access.
+    /// Gets `rights`, unless sudo needs a password; with `mayObserve`, read-only access will do.
     func take(_ rights: HostFacts.Rights, mayObserve: Bool = false) throws {
         guard case .sudo(let isRequired) = rights else {
             return try settle(isRoot: rights == .root)

@@ -12,7 +12,7 @@ enum InheritedOptions {
     /// The options that all members have, and for which `joiner` has no value of its own.
     static func among(_ reports: [HostReport], for joiner: HostReport) -> HostOptions {
         let members = reports.filter { $0.cluster != nil }
-        // The health findings also cover members that were not inspected.
+        // Skip options that `health` reports as differing: it also sees uninspected members.
         let mixed = members.flatMap { $0.health?.findings ?? [] }.compactMap(\.option)
         return (members.first?.options ?? [:]).filter { name, values in
             names.contains(name) && !mixed.contains(name) && joiner.options?[name] == nil

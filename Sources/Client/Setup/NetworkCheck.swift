@@ -10,7 +10,7 @@ struct NetworkCheck {
 
     private static let codes: Set = ["port_closed", "rank_ports_closed"]
 
-    /// Dials each node from another host; maps each tested node ID to its closed ports, or `nil`.
+    /// Probes each node from another host, and maps its ID to its closed ports (`nil` if none).
     func closedPorts() -> [String: String?] {
         let running = hosts.filter { $0.failure == nil && $0.report?.node != nil }
         let targets = running.compactMap(\.report)
@@ -57,7 +57,8 @@ struct NetworkCheck {
     static func connect(_ joiners: HostGroup, to sponsor: HostSession, options: HostOptions?) {
         guard let report = sponsor.report, var address = report.node?.address else { return }
         let port = parts(of: address).port
-        // A first node takes the address of its default route, which may be a VPN's.
+        // The first node advertises its default route's address, which may be a VPN's. If joiners
+        // can't reach that, try its other addresses.
         if var options, options["advertise"] == nil, report.options?["bind"] == nil,
             report.members.count(where: \.state.isMember) == 1,
             let joiner = joiners.first(where: { $0.failure == nil }),

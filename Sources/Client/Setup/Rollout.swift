@@ -68,7 +68,7 @@ struct Rollout {
     private func addNodes() {
         let joiners = due(.join)
         guard !joiners.isEmpty else { return }
-        // The bootstrap node may have taken a data directory that the joiners share with it.
+        // Inspect again: the bootstrap node may now occupy a shared data directory.
         joiners.inspect(for: spec, locks: false)
         let members = (hosts + others).filter { $0.report?.hasQuorum == true }
         for sponsor in members.filter({ $0.report?.node.map(NetworkCheck.isClosed) == false })

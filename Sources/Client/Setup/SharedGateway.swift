@@ -12,7 +12,7 @@ final class SharedGateway {
     /// The control master's idle timeout; other hosts may be prompting meanwhile.
     private static let idleSecondsMax = 60
 
-    /// Logs in, with prompts; `nil` for a `ProxyCommand`, and where the user has a master of their own.
+    /// Logs in, with prompts; `nil` for a `ProxyCommand`, or if the user has a control master.
     init?(_ gateway: Gateway) throws {
         guard case .jump(let route) = gateway else { return nil }
         let names = route.split(separator: ",").map(String.init)
@@ -38,7 +38,7 @@ final class SharedGateway {
     }
 
     deinit {
-        // The master takes no more connections, and ends with the last one.
+        // Tell the control master to refuse new connections, and exit after the last one.
         _ = try? ProgramResult(
             of: Invocation(searching: ["ssh", "-S", socket, "-O", "stop", "jump"]))
         Files.remove(folder)

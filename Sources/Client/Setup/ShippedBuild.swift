@@ -56,7 +56,7 @@ final class ShippedBuild: Sendable {
             if packed.isEmpty {
                 packed = try [
                     "./helpers/zstd ./lib*.so*",
-                    // Sorting and a long window deduplicate the libraries in client and daemon.
+                    // These options let zstd deduplicate code that client and daemon share.
                     "--sort=name -I './helpers/zstd -T0 --long=27' "
                         + "--exclude=./helpers/zstd --exclude='./lib*.so*' .",
                 ].map(pack)

@@ -13,7 +13,9 @@ struct JobID: Hashable, Sendable {
     /// The selected array members; `nil` for all.
     private(set) var members: MemberIndices?
 
-    /// The range of new job numbers: short, and in hex no prefix of a task ID until 2109.
+    /// The range from which new job numbers are drawn.
+    ///
+    /// They are short, and in hexadecimal none can be mistaken for a task ID's prefix until 2109.
     private static let drawn = 0x040_0000...9_999_999
     /// How many random numbers are tried before giving up.
     private static let drawsMax = 32
@@ -22,7 +24,7 @@ struct JobID: Hashable, Sendable {
 
     /// Reads what a user wrote; a step, as in `81234.batch`, stands for its job.
     init(_ text: String) throws {
-        // Inside an array member, map its own `SLURM_JOB_ID` to its `ARRAY_INDEX` name.
+        // In an array member, replace its own `SLURM_JOB_ID` by a name like `81234_7`.
         let text =
             JobSite.current.flatMap {
                 $0.id == text && $0.variables["SLURM_ARRAY_JOB_ID"] != text ? $0.memberName : nil
@@ -70,7 +72,7 @@ struct JobID: Hashable, Sendable {
     }
 }
 
-/// The task labels that store the fields Slurm's commands show, since task lists omit specs.
+/// Task labels for the fields that Slurm's commands show, since task lists omit specs.
 enum JobLabel: String {
     case name, partition, cpus, tasks, memory, minutes, gpus, account, comment, dependency
     case folder, script, output, error, throttle

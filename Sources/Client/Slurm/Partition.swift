@@ -43,7 +43,7 @@ extension NodeView {
 }
 
 extension Connection {
-    /// The members that run tasks, or will when they are back, in order of names.
+    /// The nodes that run tasks, including those that are down, sorted by name.
     func computeNodes() async throws -> [NodeView] {
         try await nodes().filter(\.state.isMember).filter {
             $0.eligible || $0.drain != nil || !$0.state.isUp

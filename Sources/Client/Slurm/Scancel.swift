@@ -61,7 +61,7 @@ struct Scancel: SlurmProgram {
             failures = ids.filter { !known.contains($0.number) }
                 .map { ("\($0.number)", "Invalid job id specified") }
         }
-        // Children first, and queued before running, so that no cancel lets another job start.
+        // Cancel queued and dependent jobs first, so that no cancel lets another job start.
         for task in tasks.reversed().sorted(by: { $0.state == .queued && $1.state != .queued }) {
             let isWhole =
                 signal == nil && filter.members(of: task) == nil && filter.nodes.isEmpty
@@ -109,7 +109,7 @@ struct Scancel: SlurmProgram {
                     "fewer than \(ArraySpec.failureLimits.upperBound) members can be canceled "
                         + "without their array; cancel that with: scancel \(job.number)")
             }
-            // Highest index first: under a parallel limit, each cancel lets a later member start.
+            // Go from the highest index, or a cancel could let the next member start.
             _ = try await Connection.each(Array(indices.reversed())) { index -> UInt32? in
                 try await cancel(waiting: index, of: job, connection)
                 return index

@@ -4,7 +4,7 @@ package import Model
 import NIOHTTP1
 
 extension Connection {
-    /// Maps the matching tasks in a window with `keep`, and counts those outside the window.
+    /// Maps the matching tasks in `window` through `keep`, and counts the other matches.
     package func tasks<Item>(
         in states: [RunState] = [], _ filter: TaskFilter, submitter: String? = nil,
         window: TaskWindow,

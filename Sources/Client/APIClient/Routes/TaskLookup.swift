@@ -5,9 +5,9 @@ import Model
 extension Connection {
     /// Finds a task by ID, partial ID or name.
     ///
-    /// A long partial ID is tried first, then a name, then a short partial ID. Of several tasks
-    /// with the name, the newest is used, with a notice. For the role `user`, the caller's own
-    /// tasks come first. With `orScript`, the word may also be an unfinished task's script.
+    /// The order is: long partial ID, name, short partial ID. If several tasks have the name, the
+    /// newest is used, with a notice; the role `user` gets its own tasks first. With `orScript`, an
+    /// unfinished task's script name matches too.
     package func findTask(_ word: String, orScript: Bool = false) async throws -> TaskView {
         let idOrName = try Self.expanded(word)
         var failure = Connection.noTask(idOrName)
@@ -15,7 +15,7 @@ extension Connection {
             do {
                 return try await task(idOrName)
             } catch let error as ServerError where [.notFound, .conflict].contains(error.code) {
-                // A name such as "20240131" looks like a part of an ID.
+                // Try it as a name: names such as "20240131" look like partial IDs.
                 failure = error
             }
         }
@@ -83,7 +83,7 @@ extension Connection {
 
     private static let longIDLengthMin = 8
 
-    /// Whether a word is certainly a task: its name, or a long part of its ID.
+    /// Whether a word certainly identifies a task, by name or by a long partial ID.
     package func namesTask(_ word: String) async throws -> Bool {
         if word == "@last" || word.hasPrefix("@last_") { return true }
         if Self.isLongID(word), (try? await task(word)) != nil { return true }
@@ -111,10 +111,10 @@ extension Connection {
         return id + word.dropFirst("@last".count)
     }
 
-    /// How many unfinished tasks the refusal of an ambiguous name lists.
+    /// How many unfinished tasks the error for an ambiguous name lists.
     private static let candidatesShownMax = 5
 
-    /// How many unfinished tasks are searched for a script that an unknown name may stand for.
+    /// How many unfinished tasks are searched for a script with a given name.
     private static let suggestionScanMax = 200
 
     /// The newest of the tasks with a name.

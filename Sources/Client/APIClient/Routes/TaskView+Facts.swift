@@ -10,7 +10,7 @@ extension TaskView {
     package func runTime(at now: WallTime) -> Duration? {
         guard let start = WallTime(api: started) else { return nil }
         if state == .running { return now - start }
-        // A task that was lost or canceled between attempts may have ended long after its program.
+        // Use the attempt's end: a task may be lost or canceled long after it.
         let end = attempts.isEmpty ? ended : attempts.last?.ended
         return isTerminal ? WallTime(api: end).map { $0 - start } : nil
     }

@@ -57,9 +57,10 @@ package struct TaskWaiter {
     }
 
     private mutating func note(_ task: TaskView, hasWaited: Bool) {
-        // A long poll also waits, within limits, until the outputs are copied.
+        // If the outputs aren't replicated yet, keep the task open for one long poll, which waits
+        // for that.
         let isCopying = task.unconfirmed && !task.allOutputs.isEmpty && !hasWaited
-        // Only an array's last result tells whether all its files were stored.
+        // Wait for an array's last result, which shows whether all files were stored.
         let lacksResults = task.unconfirmed && task.array != nil && task.spec?.files != nil
         if task.isTerminal, !isCopying, !lacksResults { close(task.id, .success(task)) }
     }
@@ -69,7 +70,9 @@ package struct TaskWaiter {
         ends[id] = end
     }
 
-    /// The long-poll time for the first task: half of the others' shortest retention at most.
+    /// The first task's long-poll timeout, kept short so that no other task's end is missed.
+    ///
+    /// It is at most half of the time for which the other tasks are retained.
     static func waitSeconds(for tasks: [TaskView]) -> Int {
         let shortest = tasks.dropFirst().compactMap(\.retainSeconds).min()
         return shortest.map { max(1, Int(min($0 / 2, Double(waitSecondsMax)))) } ?? waitSecondsMax

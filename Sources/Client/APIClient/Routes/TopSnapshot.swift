@@ -12,7 +12,7 @@ package struct TopSnapshot: Encodable, Sendable {
     package var overview: OverviewView
     /// The queue's length over time.
     package var history: QueueHistoryView
-    /// What each submitter has queued and holds.
+    /// Each submitter's queued tasks and reserved resources.
     package var shares: [ShareView]
     /// The running tasks and arrays that were submitted last, newest first.
     package var tasks: [TaskView]

@@ -62,7 +62,7 @@ package enum Askpass {
         }
         _ = (errors ?? .errors).write("\(isNotice ? "" : "\(mark) ")\(question)\n".utf8)
         guard !isNotice else { return 0 }
-        // Kill the parent only if the answer pipe is still open; otherwise ssh has already exited.
+        // Kill ssh, unless its pipe is closed, which means that it has exited.
         if Descriptor.ready(reading: [.output], until: .now).isEmpty { kill(asker, SIGKILL) }
         return 1
     }

@@ -1,7 +1,7 @@
 import Glibc
 import OperatingSystem
 
-/// Adds a group that the bridge's user joined after login; ssh master connections last hours.
+/// Gives the bridge a group that its user joined after login, as ssh logins can last hours.
 enum LateGroup {
     private static let sg = "/usr/bin/sg"
 

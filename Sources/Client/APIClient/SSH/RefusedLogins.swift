@@ -28,7 +28,9 @@ struct RefusedLogins {
         self.findGateway = findGateway
     }
 
-    /// The recent refusal that blocks a login; a prompting login ignores promptless refusals.
+    /// The recent refusal that blocks a login, if any.
+    ///
+    /// A login that can prompt is not blocked by the refusal of one that could not.
     mutating func obstacle(to host: SSHHost, mayAsk: Bool, at now: ContinuousClock.Instant)
         -> SSHFailure?
     {

@@ -38,7 +38,7 @@ package enum SSHBridge {
             .flatMap(\.closeFuture).get()
     }
 
-    /// The daemon's socket, always local: a node list in a shared home could loop back here.
+    /// The local daemon's socket; remote nodes are ignored, since they could loop back here.
     private static var socket: String {
         let environment = ProcessInfo.processInfo.environment
         let chosen = NodeList.names(in: environment["MAGPIE_NODE"] ?? "")

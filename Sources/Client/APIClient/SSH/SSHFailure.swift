@@ -10,7 +10,7 @@ struct SSHFailure: Error {
     let code: Int32
     /// The end of what ssh and the host have printed.
     let said: String
-    /// Whether the login took so long at a terminal that the user may have typed a password.
+    /// Whether the login was slow enough that the user may have typed a password.
     var mayHaveAsked = false
 
     static let notStartedCode: Int32 = 98
@@ -24,7 +24,7 @@ struct SSHFailure: Error {
 
     var refusal: SSHRefusal? { code == Self.ownCode ? SSHRefusal(said: said) : nil }
 
-    /// How often to repeat the login: sshd hangs up at once when many log in together (`MaxStartups`).
+    /// The retry limit for logins that a busy sshd drops (`MaxStartups`).
     var retriesMax: Int {
         let hangUpCount = said.ranges(of: "_exchange_identification").count
         guard code == Self.ownCode, hangUpCount > 0, refusal == nil, !mayHaveAsked else { return 0 }

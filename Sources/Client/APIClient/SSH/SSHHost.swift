@@ -47,10 +47,10 @@ package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
     /// The host's node, as `--node` takes it.
     package var node: String { Self.scheme + description }
 
-    /// The command line, from `ssh` on, that gives `command` to the host's login shell.
+    /// The `ssh` command line that runs `command` in the host's login shell.
     ///
-    /// It turns off what a configuration for interactive logins would add, and leaves the check of host
-    /// keys alone. `options` are further arguments of `ssh`.
+    /// It disables settings meant for interactive logins, but not host key checks. `options` are
+    /// extra `ssh` arguments.
     package func arguments(running command: String, options: [String] = []) -> [String] {
         var words = ["ssh", "-T", "-x", "-a"] + options
         // With `ControlPersist`, ssh would discard a jump host's errors.

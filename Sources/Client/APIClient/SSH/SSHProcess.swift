@@ -26,7 +26,7 @@ final class SSHProcess: Sendable {
     private static let lookInterval: Duration = .milliseconds(20)
     /// How long ssh may take to exit after the end of its output.
     private static let exitTimeMax: Duration = .seconds(2)
-    /// How long the client's exit waits for that of ssh.
+    /// How long the exiting client waits for ssh to exit.
     private static let reapTimeMax: Duration = .milliseconds(100)
     /// The most bytes that login scripts may print.
     private static let chatterSizeBytesMax = 1 << 20
@@ -47,7 +47,7 @@ final class SSHProcess: Sendable {
     func start() async throws -> Descriptor {
         try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { login in
-                // A dedicated thread: ssh gets its death signal when the starting thread exits.
+                // Use a dedicated thread: the kernel signals ssh when its parent thread exits.
                 Thread.detachNewThread { [self] in
                     do { try run { login.resume(returning: $0) } } catch {
                         login.resume(throwing: error)
@@ -105,8 +105,8 @@ final class SSHProcess: Sendable {
 
     private func spawn() throws -> (ssh: Child, link: Descriptor, errors: Descriptor) {
         let isAttended = prompts.usesTerminal
-        // No master mode: its exit would cut off other sessions. The timeout includes the time at a
-        // jump host's prompt.
+        // Don't be a control master, whose exit would cut off other sessions. The timeout must
+        // allow for a jump host's prompt.
         let settings = [
             "ControlMaster=no", "ServerAliveInterval=5", "ServerAliveCountMax=3",
             "ConnectTimeout=\(isAttended ? 30 : 10)",

@@ -8,7 +8,7 @@ package struct SSHRefusal: WordedError {
     /// Whether a jump host refused the login.
     package let isByGateway: Bool
 
-    /// Messages of a final refusal; not "please try again", which a right password may follow.
+    /// ssh's messages for a refused login; "please try again" is not final, so is omitted.
     private static let signs = [
         Askpass.mark, "Permission denied (", "Host key verification failed",
         "Too many authentication failures",

@@ -28,12 +28,12 @@ final class SSHTunnel: Sendable {
 
     init(to host: SSHHost) { self.host = host }
 
-    /// Where to connect, once `open` has returned.
+    /// The socket's path, valid once `open` has returned.
     var socketPath: String { "/proc/self/fd/\(state.withLock { $0.entrance?.number } ?? -1)" }
 
     var isOpen: Bool { state.withLock { $0.session?.isActive == true } }
 
-    /// Why the bridge could not join the latest connection to its daemon.
+    /// Why the bridge last failed to connect to its daemon.
     var refusal: Unreachable? { state.withLock { $0.refusal } }
 
     /// Logs in, unless the session is still open; not safe to call concurrently.

@@ -64,9 +64,9 @@ package final class Backlog<Element: Sendable>: Sendable {
 
     deinit { producer.cancel() }
 
-    /// Waits for an element, or for as many as fit; `nil` after the last one.
+    /// Waits for elements (with `whenFull`, for a full buffer); `nil` after the last one.
     ///
-    /// - Throws: The producer's error, after the elements that came before it.
+    /// - Throws: The producer's error, after all earlier elements.
     package func take(whenFull: Bool = false) async throws -> [Element]? {
         defer { withExtendedLifetime(self) {} }
         return try await buffer.take(whenFull: whenFull)

@@ -10,7 +10,7 @@ package struct ChunkFeed {
 
     /// How many ranges of chunk numbers one request names, so that its URL stays short.
     static let rangesMax = 2_000
-    /// How many frames are buffered while chunks are handled; a batch costs a few round trips.
+    /// How many frames are buffered; large batches save round trips.
     private static let framesMax = 2_048
 
     /// Starts with no chunk handled.

@@ -86,7 +86,7 @@ package final class InputForwarder: @unchecked Sendable {
                 let node = try await connection.pinned()
                 _ = try await node.readFrames("\(APIPaths.task(task))/attach", method: .POST) {
                     (frames: [ExecSessionFrame]) -> Never? in
-                    // An exit frame is no sign of life: it may report that the node is unreachable.
+                    // An exit frame may report an unreachable node, so don't count it as contact.
                     if !frames.contains(where: { $0.exitCode != nil }) { heard() }
                     for frame in frames {
                         guard let id = frame.call else { continue }

@@ -8,7 +8,7 @@ package struct LogSelection {
     package var tail, attempt: UInt32?
     /// The rank whose output is read.
     package var rank: Int?
-    /// Whether only standard error, or only standard output; `nil` for both.
+    /// `true` selects standard error, `false` standard output, and `nil` both.
     package var isError: Bool?
     /// Whether each line comes with its time.
     package var hasTimes = false
@@ -58,7 +58,7 @@ package struct LogFeed {
     private var isGapTold = false
     private(set) var hasGap = false
 
-    /// How long an ended task's output is waited for: until a lost node is declared dead.
+    /// The timeout for an ended task's output: long enough to declare a lost node dead.
     private static let outputAbsenceMax: Duration = .seconds(20)
 
     /// Prepares to read from the task with this whole ID.
@@ -66,7 +66,7 @@ package struct LogFeed {
         (self.task, self.selection, self.connection) = (task, selection, connection)
     }
 
-    /// Passes the existing frames to `take`, or with `follows` all up to the task's end.
+    /// Passes the log's frames to `take`; with `follows`, until the task ends.
     package mutating func read(follows: Bool, _ take: (LogFrame) throws -> Void) async throws
         -> Ending
     {
@@ -98,7 +98,7 @@ package struct LogFeed {
     {
         let path = selection.path(of: task, follows: follows, from: cursor)
         let body = try await connection.stream(path, accept: APIPaths.frames)
-        // Count an outage from the end of this response.
+        // The node was reachable until this response ended.
         defer { absence.noteSign() }
         // Hold frames until their cursor arrives, so that a reconnect shows none twice.
         var held: [LogFrame] = []

@@ -77,7 +77,7 @@ package struct MemberPrinter {
     private mutating func finish(_ member: UInt32, _ end: MemberEndView) throws {
         for (isError, bytes) in stamps?.finish() ?? [] { try add(bytes, to: isError ? 1 : 0) }
         for (index, stream) in streams.enumerated() {
-            // End an open line, except in unprefixed files and pipes, which get the exact bytes.
+            // Add a missing newline, except to unprefixed output in a file or pipe.
             if stream.isLineOpen, stream.isTerminal || tag != nil || stamps != nil {
                 try add([Self.newline], to: index)
             }

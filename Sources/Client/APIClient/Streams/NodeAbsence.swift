@@ -5,13 +5,13 @@ struct NodeAbsence {
     private var outage = Outage()
     private var isTold = false
 
-    /// Notes that the node was there until this moment.
+    /// Records that the node was reachable until now.
     mutating func noteSign() { outage.end() }
 
-    /// Notes that the node has sent something, so that its next absence is reported again.
+    /// Records data from the node, so that its next outage is reported again.
     mutating func noteReturn() { self = NodeAbsence() }
 
-    /// Reports an absence that is longer than a restart, and throws when it is too long.
+    /// Reports an outage that outlasts a restart, and throws if it lasts too long.
     mutating func check(_ connection: Connection, task: String, after error: (any Error)? = nil)
         throws(ClientFailure)
     {

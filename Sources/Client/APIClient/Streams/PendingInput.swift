@@ -14,12 +14,13 @@ struct PendingInput {
     private let isTyped: Bool
     /// When the task was last seen queued or awaiting input; `nil` if not tracked.
     private var lastSign: ContinuousClock.Instant?
-    /// Whether a session was ever open, and whether the node was unreachable since the last.
+    /// Whether a session was ever open, and whether its node has since been unreachable.
     private var wasConnected = false
     private var isCutOff = false
 
-    /// The outage length after which the node may have closed a task's input; a little under
-    /// `ExecSessionCommand.silenceMax`, since the node's timer may have started earlier.
+    /// The outage length after which the node may have closed a task's input.
+    ///
+    /// It is just under `ExecSessionCommand.silenceMax`, as the node's timer may start earlier.
     static let absenceMax = ExecSessionCommand.silenceMax - .seconds(3)
 
     /// Starts empty; without `isSent`, the input has already ended.
@@ -61,10 +62,9 @@ struct PendingInput {
 
     mutating func missedNode() { isCutOff = wasConnected }
 
-    /// Checks for lost input at the task's end.
+    /// Checks, at the task's end, whether an outage may have cut its input short.
     ///
-    /// Input that the task chose not to read is no loss, but its input may have been closed during
-    /// an outage.
+    /// Input that the task chose not to read is no loss.
     mutating func taskEnded(at now: ContinuousClock.Instant) {
         defer { lastSign = nil }
         guard let lastSign, !isTyped else { return }

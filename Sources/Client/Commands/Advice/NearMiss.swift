@@ -3,7 +3,7 @@ enum NearMiss {
     /// Longer words are not compared.
     private static let lengthMax = 64
 
-    /// The candidate within one or two edits, or else the shortest that begins with the word.
+    /// The candidate within two edits of `word`, or else the shortest with that prefix.
     static func of(_ word: String, among candidates: [String]) -> String? {
         let typed = Array(word.lowercased().utf8)
         guard (2...lengthMax).contains(typed.count) else { return nil }
@@ -13,7 +13,7 @@ enum NearMiss {
         return candidates.filter { $0.utf8.starts(with: typed) }.min { $0.count < $1.count }
     }
 
-    /// How many letters must be added, dropped, replaced or swapped with a neighbour.
+    /// The edit distance; swapping two adjacent letters counts as one edit.
     private static func distance(_ left: [UInt8], _ right: [UInt8]) -> Int {
         var rows = [Array(0...right.count)]
         for (row, letter) in left.enumerated() {

@@ -1,4 +1,4 @@
-/// The `-h` text of commands with task options; it fits 24 by 80, with the prompt.
+/// The `-h` text of commands with task options; it fits an 80×24 terminal.
 enum ShortHelp {
     static let run = """
         Run a command as a task on any node of the cluster.

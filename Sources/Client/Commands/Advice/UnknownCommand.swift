@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// Says which command a user probably wants in place of one that the client lacks.
+/// Suggests a replacement for an unknown command.
 enum UnknownCommand {
     /// Our command for each of docker's, Slurm's, Ray's and kubectl's.
     private static let spellings: KeyValuePairs<String, [String]> = [

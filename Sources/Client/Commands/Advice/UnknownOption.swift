@@ -4,7 +4,7 @@ import Foundation
 
 /// An unknown option, with advice on what the user probably meant.
 ///
-/// The parser gives none for commands that end in a program: it takes the option for the program.
+/// ArgumentParser gives no advice in commands like `run`: it takes the option for the program.
 struct UnknownOption {
     /// The option as it was typed, without its value.
     private let flag: String
@@ -92,7 +92,7 @@ struct UnknownOption {
         return NearMiss.of(name, among: known).map { "did you mean --\($0)?" }
     }
 
-    /// Our option, with the value where that is written differently.
+    /// Our equivalent option, with the value converted to our syntax.
     private func replacement(by own: String) -> String {
         let value = value ?? ""
         let isBare = UInt64(value) != nil

@@ -4,7 +4,7 @@ import ControlAPI
 ///
 /// Source: RFC 4180; OWASP, "CSV Injection".
 enum CSV {
-    /// What makes a cell a formula, with the full-width forms that some locales accept.
+    /// The characters that start a formula, including their full-width forms.
     private static let formulaStarts = Set("=+-@\u{FF1D}\u{FF0B}\u{FF0D}\u{FF20}".unicodeScalars)
 
     /// One record, with its CRLF.

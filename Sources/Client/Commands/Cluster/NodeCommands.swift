@@ -57,7 +57,7 @@ struct NodesListCommand: AsyncParsableCommand {
         let hasResources = nodes.contains { $0.resources?.isEmpty == false }
         let hasReasons = nodes.contains { $0.drain?.reason != nil }
         let hasProblems = nodes.contains { $0.problems?.isEmpty == false }
-        // A daemon too old to report problems also shows release 0.2.0 as 0.1.0.
+        // Detect an old daemon, which shows version 0.2.0 as 0.1.0 and omits problems.
         let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
         let current = nodes.filter(\.state.isMember)
         let hasVersions = !isWide && Set(current.map(\.version)).count > 1

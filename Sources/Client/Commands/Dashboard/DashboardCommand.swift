@@ -84,7 +84,7 @@ struct DashboardCommand: AsyncParsableCommand {
                 "To reach it from your own machine: ssh -N -L \(proxy.port):127.0.0.1:"
                     + "\(proxy.port) HOST")
         }
-        // Every local user can read a command line, so the browser gets a link that only we can use.
+        // Bind the link to our user ID: other users can read the browser's command line.
         browser.open(proxy.makeLink(for: geteuid())) { cause in
             Output.notice("cannot open a browser (\(cause)); open the link yourself")
         }

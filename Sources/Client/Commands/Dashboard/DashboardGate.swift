@@ -67,7 +67,7 @@ struct DashboardGate: Sendable {
         _ link: Substring, _ request: HTTPRequestHead, at now: ContinuousClock.Instant,
         peer: () -> uid_t?
     ) -> Verdict {
-        // A browser may load an address while it is still being typed, and discard the result.
+        // Refuse a browser's prefetch, which would use up the one-time link.
         guard request.method == .GET, !request.headers.contains(name: "sec-purpose") else {
             return refuse(.forbidden, "forbidden", "Open this link in a browser's address bar.")
         }
@@ -98,7 +98,7 @@ struct DashboardGate: Sendable {
                     + "machine, use an ssh tunnel.")
         }
         let origins = request.headers["origin"]
-        // `Sec-Fetch-Site` is `same-site` from another local port, `none` from the address bar.
+        // Allow `none` (the address bar), but not `same-site` (another local port).
         guard origins == ["http://\(hosts[0])"] || origins.isEmpty && request.method == .GET,
             request.headers["sec-fetch-site"].allSatisfy(["same-origin", "none"].contains)
         else {
@@ -110,7 +110,7 @@ struct DashboardGate: Sendable {
         return nil
     }
 
-    /// Any port is accepted: behind an ssh tunnel, the browser's port is not the listener's.
+    /// Whether the host is loopback; any port is accepted, since ssh tunnels change it.
     private static func isLoopback(_ authority: String) -> Bool {
         loopbackHosts.contains { host in
             authority == host

@@ -10,7 +10,7 @@ enum LoopbackPeer {
         let mapped = String(format: "%024X", UInt32(0xFFFF).bigEndian) + loopback
         for (table, host) in [("/proc/net/tcp", loopback), ("/proc/net/tcp6", mapped)] {
             let ends = [peerPort, ownPort].map { host + String(format: ":%04X", $0) }
-            // State 01 is "established". A socket that was closed is listed as root's.
+            // Match only state 01 (established): closed sockets are listed as root's.
             let wanted = " \(ends[0]) \(ends[1]) 01 "
             guard let data = try? FileHandle(forReadingAtPath: table)?.readToEnd() else { continue }
             let rows = String(decoding: data, as: UTF8.self).split(separator: "\n")

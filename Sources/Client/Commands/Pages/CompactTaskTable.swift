@@ -10,13 +10,13 @@ enum CompactTaskTable {
         "ID", "STATE", "AGE", "TIME", "SUBMITTER", "NODE", "NAME", "COMMAND",
     ]
     private static let (nameColumns, commandColumn) = (4...6, 7)
-    /// Names of submitters, nodes and tasks are cut, down to `nameWidthMin`, to leave this much for commands.
+    /// The width kept for the command, by cutting names down to `nameWidthMin`.
     private static let commandWidthWanted = 16
     private static let nameWidthMin = 9
     /// No terminal shows more of a command than this.
     private static let commandLengthMax = 512
 
-    /// Shortens an ID to its last group, 48 random bits; its start is the submission time.
+    /// Shortens an ID to its last group, 48 random bits, since its start is a timestamp.
     ///
     /// Twelve digits without a hyphen can't be mistaken for an ID's prefix.
     static func shortID(_ id: String) -> String {

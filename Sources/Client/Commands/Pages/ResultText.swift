@@ -33,7 +33,7 @@ enum ResultText {
         return text + (task.schedule == nil ? "" : ", unless newer runs take its place")
     }
 
-    /// How much of a task's results is unfetched, and where it is if that is only one node.
+    /// The size of a task's unfetched results, and their node if only one has them.
     private static func sizeText(of task: TaskView, isLost: Bool, isEndangered: Bool) -> String? {
         guard let results = task.results else { return nil }
         guard results.state != .removed else { return "removed" }

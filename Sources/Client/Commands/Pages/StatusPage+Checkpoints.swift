@@ -65,9 +65,10 @@ extension StatusPage {
         ]
     }
 
-    /// The command to retry the task and cancel it if open; `nil` if a member can't be retried.
+    /// A command line that retries the task, and then cancels the original if it is unfinished.
     ///
-    /// Retry comes first, since canceling takes a checkpoint, which may evict the chosen one.
+    /// The cancel comes last because it takes a checkpoint, which may evict the chosen one. The
+    /// result is `nil` for an array member that has not ended, or that succeeded.
     private func retryCommand(_ options: [String]) -> String? {
         guard task.member == nil || task.isTerminal && task.state != .complete else { return nil }
         return command("retry", options + [shortID])

@@ -50,7 +50,7 @@ struct StatusPage {
         return ranks.isEmpty ? lines : lines + [""] + ranks
     }
 
-    /// Notes the `rerun` policy, which pre-upgrade tasks and their retries have by default.
+    /// Describes `--on-partition rerun`, the default of tasks from older releases.
     private var outageText: String? {
         guard task.state == .running, task.spec?.onPartition == "rerun" else { return nil }
         return "kill it (--on-partition rerun)"
@@ -303,7 +303,7 @@ struct StatusPage {
         return "\(size), \(results.text)" + (until.map { "; kept until \($0)" } ?? "")
     }
 
-    /// Describes a removed checkpoint or chunk results, which the outputs line omits.
+    /// Says that a checkpoint or chunk results were removed, if the outputs line doesn't.
     private var removalText: String? {
         guard task.outputs?.lost != true, task.ranks == nil, let results = task.results,
             results.kept?.isThere != false,

@@ -3,18 +3,18 @@ import ControlAPI
 import Model
 import Workspace
 
-/// A checkpoint that may not load: the last attempt began with it, and failed without changing it.
+/// A possibly corrupt checkpoint: the last attempt resumed from it, and failed without changing it.
 ///
-/// Most such failures have another cause, so only the user decides to go back.
+/// Most such failures have another cause, so only the user decides to roll back.
 struct SuspectCheckpoint {
     /// The attempt that failed.
     let attempt: Int
-    /// The previous checkpoint's name, and its task: this task, or a retry's original.
+    /// The previous checkpoint's name and task, which may be the task that was retried.
     var earlier: (name: String, task: String)?
 
-    /// How many of the submitter's newest same-named tasks are searched for a retry's original.
+    /// How many of the submitter's newest tasks of this name are searched for the retried one.
     private static let searchedCountMax = 1_000
-    /// How many tasks with the checkpoint's token are fetched; a batch of claims shares a token.
+    /// How many tasks with the checkpoint's fencing token are fetched; tasks can share one.
     private static let candidatesMax = 16
 
     /// `nil` unless the task's newest checkpoint is suspect.
@@ -43,7 +43,7 @@ struct SuspectCheckpoint {
             guard let original = try? await connection.task(id),
                 original.keptCheckpoints.contains(where: { $0.name == start.name })
             else { continue }
-            // For a set-aside folder, the earlier checkpoint is the one that was kept instead.
+            // Take the newest checkpoint before `start`, which may itself have been set aside.
             let before = [original.checkpoint, original.previousCheckpoint].compactMap { $0 }.first
             {
                 $0.name != start.name && $0.time <= start.time

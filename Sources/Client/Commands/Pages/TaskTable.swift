@@ -38,7 +38,7 @@ enum TaskTable {
         return table.lines
     }
 
-    /// Which node tried when, under which token, and with what result.
+    /// The table of attempts: node, times, fencing token and result.
     static func lines(of attempts: [AttemptView]) -> [String] {
         var table = Table(
             header: [

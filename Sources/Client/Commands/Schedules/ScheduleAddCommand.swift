@@ -149,7 +149,7 @@ struct ScheduleAddCommand: SubmittingCommand {
 
     private func refuseCrontabLine() throws {
         guard let line = cron.flatMap(CrontabLine.init) else { return }
-        // The lines of /etc/crontab name a user first, and cron gives the command to a shell.
+        // Drop /etc/crontab's user field, and use a shell where needed, as cron does.
         let script = line.command.trimmingPrefix("root ").drop(while: \.isWhitespace)
         var words = script.split(whereSeparator: \.isWhitespace).map(String.init)
         if words.contains(where: { Shell.quoted($0) != $0 }) || words[0].contains("=") {

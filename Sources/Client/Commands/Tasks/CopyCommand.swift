@@ -112,7 +112,7 @@ struct CopyCommand: AsyncParsableCommand {
     func run() async throws {
         let (name, path) = try parts()
         let node = try common.connection
-        // A local name may have a colon too, as `run-12:30` has.
+        // Ask the node, since a local name such as `run-12:30` also has a colon.
         if let destination, let other = split(destination)?.task, try await node.namesTask(other) {
             throw ClientFailure(refusal(ofSecond: destination), code: 64)
         }

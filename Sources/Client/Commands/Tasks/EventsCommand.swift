@@ -45,7 +45,7 @@ struct EventsCommand: AsyncParsableCommand {
         try await connection.watch(task.id) { try show(TaskEvent.history(of: $0), except: &shown) }
     }
 
-    /// Prints the events not shown yet; a late report may fall between earlier events.
+    /// Prints the events not shown yet, which need not be the newest ones.
     private func show(_ events: [TaskEvent], except shown: inout Set<TaskEvent>) throws {
         for event in events where shown.insert(event).inserted { try show(event) }
     }
@@ -84,7 +84,7 @@ struct EventsCommand: AsyncParsableCommand {
     }
 }
 
-/// Recognizes a task's event that shows nothing new, as when an array's end is announced twice.
+/// Detects repeated events, such as an array's end announced twice.
 struct RepeatFilter {
     /// How many tasks are remembered; repeats follow each other closely.
     static let countMax = 4_096

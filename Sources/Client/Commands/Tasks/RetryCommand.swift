@@ -47,7 +47,7 @@ struct RetryCommand: AsyncParsableCommand {
     func run() async throws {
         let connection = try common.connection
         let task = try await connection.findTask(id)
-        // Without a spec the user lacks access, and the node will refuse the retry.
+        // No spec means no access; skip this check, since the node will refuse the retry.
         if let from, task.spec != nil { _ = try task.checkpoint(named: from, connection) }
         // Send `fresh` only for a task with checkpoints: older nodes lack the field.
         let dropsCheckpoints = fresh && task.spec?.checkpoint != nil

@@ -51,7 +51,7 @@ struct StatsCommand: AsyncParsableCommand {
         while true {
             let (stats, hasArrays) = try await measure(named, connection)
             try show(stats, &marks)
-            // Keep following arrays: one may have no running chunk for a moment.
+            // Don't stop while there are arrays: they may be between chunks.
             guard follow, !stats.isEmpty || hasArrays else { return }
             try await Task.sleep(for: StatsCommand.interval)
         }

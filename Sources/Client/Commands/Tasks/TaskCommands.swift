@@ -96,7 +96,7 @@ struct LogsCommand: AsyncParsableCommand {
         }
         (selection.attempt, selection.rank, selection.hasTimes) = (attempt, rank.number, timestamps)
         selection.isError = stdout == stderr ? nil : stderr
-        // Durations count from now, also after a broken connection.
+        // Resolve relative times once, so that a reconnect doesn't shift them.
         let now = WallTime.now
         selection.since = try WallTime(option: "since", since, now: now)
         selection.until = try WallTime(option: "until", until, now: now)

@@ -4,7 +4,7 @@ import ControlAPI
 import Foundation
 import Model
 
-/// Lays a snapshot out for a window, and keeps what the user has chosen to see.
+/// Lays out a snapshot for the window, and keeps the selected table and scroll position.
 struct TopPage {
     /// The most lines about health in a window; `client health` shows all.
     private static let healthLineCountMax = 6
@@ -48,7 +48,7 @@ struct TopPage {
             }
     }
 
-    /// Exactly as many lines as the window has, none of them wider.
+    /// The page's lines, fitted to the window's width and height.
     mutating func lines(width: Int, height: Int) -> [TopLine] {
         var health = health(width: width)
         let healthCountMax = min(Self.healthLineCountMax, max(height / 4, 2))

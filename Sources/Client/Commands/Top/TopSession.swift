@@ -3,9 +3,9 @@ import Console
 import Dispatch
 import Glibc
 
-/// Keeps `client top` on the screen: polls the node, and reacts to keys and signals.
+/// Runs `client top`: polls the node, and reacts to keys and signals.
 ///
-/// Polling runs beside the screen, so keys work and the data's age counts up while the node is silent.
+/// Polling is concurrent, so keys and redraws work while the node does not answer.
 struct TopSession {
     private enum Event {
         case snapshot(TopSnapshot)
@@ -94,7 +94,7 @@ struct TopSession {
     private mutating func suspend() async {
         screen.leave()
         kill(0, SIGTSTP)
-        // Wait for the stop: another thread receives the signal.
+        // Wait until this process is stopped: another thread receives the signal.
         try? await Task.sleep(for: .milliseconds(200))
     }
 

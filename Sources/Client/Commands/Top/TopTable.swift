@@ -22,7 +22,7 @@ struct TopTable {
     let kind: Kind
     let header: TopLine
     let rows: [TopLine]
-    /// How many rows there would be without the limit on what is fetched.
+    /// The total number of rows, including those not fetched.
     let count: Int
 
     init(_ kind: Kind, of snapshot: TopSnapshot, width: Int) {
@@ -65,7 +65,7 @@ struct TopTable {
         return table(0).lines
     }
 
-    /// Nodes that need attention come first, so that a short window shows them.
+    /// A node's sort rank and style; nodes that need attention sort first.
     private static func status(of node: NodeView) -> (rank: Int, style: TopLine.Style) {
         switch node.state {
         case .left, .evicted: (3, .faint)

@@ -82,7 +82,7 @@ package enum JobOptions {
             guard let value = own[String(name)],
                 let option = options.first(where: { $0.name == names[0] })
             else { return nil }
-            // Ignore an empty value: scripts copy SLURM_CPUS_PER_TASK even if it is unset.
+            // Ignore an empty value, which scripts get by copying an unset SLURM_CPUS_PER_TASK.
             if tool == .srun, value.isEmpty, option.value == .required { return nil }
             guard option.value == .none else { return "--\(option.name)=\(value)" }
             return ["0", "no"].contains(value.lowercased()) ? nil : "--\(option.name)"

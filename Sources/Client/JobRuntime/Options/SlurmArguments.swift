@@ -41,7 +41,7 @@ package struct SlurmOption: Sendable {
     }
 }
 
-/// A command line, read by the rules of `getopt_long`; of two settings the later one counts.
+/// A command line, parsed as by `getopt_long`; a repeated option's last value wins.
 package struct SlurmArguments: Sendable {
     private var settings: [(option: SlurmOption, value: String)] = []
     /// The positional arguments.
@@ -83,7 +83,7 @@ package struct SlurmArguments: Sendable {
         settings.last { names.contains($0.option.name) }.map { ($0.option.name, $0.value) }
     }
 
-    /// The items of all settings of options that take lists with commas.
+    /// The items of all the comma-separated values of these options.
     package func list(_ names: String...) -> [String] {
         settings.filter { names.contains($0.option.name) }
             .flatMap { $0.value.fields(separatedBy: ",") }.filter { !$0.isEmpty }

@@ -34,7 +34,7 @@ package struct NodeTasks: Equatable, Sendable {
 
     func source(of rank: Int) -> Source { rank == reader ?? rank ? source : .nothing }
 
-    /// The step's variables, with those of the task that has this place in `ranks`.
+    /// The step's variables, plus those of the task at this index in `ranks`.
     func variables(ofTask local: Int, from step: Variables) -> Variables {
         var all = step
         all.setSlurm("NODEID", to: place)

@@ -3,7 +3,7 @@ import Foundation
 import Glibc
 import Model
 
-/// A command, with all that it would inherit from its caller if it ran on the caller's node.
+/// A command with the state that it inherits from its caller, for running on any node.
 package struct ShellState: Equatable, Sendable {
     private let command: [[UInt8]]
     private let variables: Variables
@@ -21,9 +21,9 @@ package struct ShellState: Equatable, Sendable {
         umask(mask)
     }
 
-    /// Enters the folder, and returns the process.
+    /// Changes to the folder, and returns the process to start.
     ///
-    /// A variable that the script has not changed has this node's value, so each node keeps its own devices.
+    /// Variables that the script left unchanged get this node's values, such as its devices.
     func enter(on site: JobSite) throws -> JobProcess {
         guard chdir(folder) == 0 else {
             throw ClientFailure(

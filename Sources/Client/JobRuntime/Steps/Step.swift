@@ -4,7 +4,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// `srun` inside a job: waits for room, has a `StepParent` on each node run the tasks, and follows them.
+/// `srun` inside a job: waits for resources, and runs a `StepParent` on each node.
 package struct Step {
     private let site: JobSite
     private let layout: StepLayout
@@ -52,7 +52,7 @@ package struct Step {
         let isStandalone = command.contains { $0.contains("--standalone".utf8) }
         layout.leaveRendezvous(in: &variables, isStandalone: isStandalone, site)
         let streams = try StepStreams(options, variables)
-        // Change folder only now: the tasks' shared files are relative to the caller's folder.
+        // Do this after opening the streams, whose paths are relative to the old folder.
         if let folder = options.folder, chdir(folder) != 0 {
             throw ClientFailure(errno: errno, to: "enter \(folder)")
         }
@@ -95,7 +95,9 @@ package struct Step {
         return JobLink(own)
     }
 
-    /// Writes a node's output, and forwards its other messages; a slow reader delays no signal.
+    /// Prints a node's output, and relays its other messages to `events`.
+    ///
+    /// This runs apart from signal handling, so a slow reader of the output delays no signal.
     private static func read(
         _ link: JobLink, of host: String, _ streams: StepStreams, _ events: JobLink
     ) {

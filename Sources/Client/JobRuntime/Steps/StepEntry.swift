@@ -16,7 +16,7 @@ enum StepEntry {
 
     /// The `srun` that an exec session runs, with the job's variables added.
     static func process(_ words: [String]) throws -> JobProcess {
-        // The symlink fails for a repeated request, so that no step runs twice.
+        // Creating the symlink fails on a repeated request, so no step runs twice.
         guard symlink("\(getpid())", JobSite.entry(words.first ?? "")) == 0 else {
             throw ClientFailure(errno: errno, to: "register the step")
         }

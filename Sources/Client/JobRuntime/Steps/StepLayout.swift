@@ -1,7 +1,7 @@
 import Console
 import ControlAPI
 
-/// How many tasks a step has on which of its job's nodes, and what they need there.
+/// How a step's tasks are spread over its job's nodes, and their resources.
 struct StepLayout {
     /// The number of tasks on each of the step's nodes.
     let shares: [Int]
@@ -109,7 +109,7 @@ struct StepLayout {
             site.variables["MAGPIE_HOSTS"]?.fields(separatedBy: ",").first
     }
 
-    /// Removes torchrun's `PET_` variables, unless the step is one rendezvous of all job nodes.
+    /// Removes torchrun's `PET_` variables, unless the step runs one torchrun on every job node.
     func leaveRendezvous(in variables: inout Variables, isStandalone: Bool, _ site: JobSite) {
         let isPartial = shares.count < site.hosts.count
         guard site.hosts.count > 1, isPartial || isStandalone || shares[0] > 1 else { return }

@@ -1,8 +1,8 @@
 import Glibc
 
-/// Decides when to kill a step's leftover processes: they may run on while they are busy.
+/// Decides when to kill a step's leftover processes: as soon as they are idle.
 ///
-/// So `program > >(gzip >out.gz)` gives a whole file, and an idle server holds nothing up.
+/// So `program > >(gzip >out.gz)` can finish its file, but an idle server can't block the step.
 struct StepLeftovers {
     enum Verdict: Equatable {
         case wait

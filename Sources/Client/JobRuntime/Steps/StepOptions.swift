@@ -37,7 +37,7 @@ struct StepOptions {
         }
     }
 
-    /// What all nodes' tasks have in common; `isHere` says whether task 0 is on the node of `srun`.
+    /// The settings common to all nodes; `isHere` means that task 0 runs on `srun`'s node.
     func tasks(_ layout: StepLayout, isHere: Bool) -> NodeTasks {
         var tasks = NodeTasks()
         let own = [output, error, input].map { $0?.isPerTask == true ? $0 : nil }

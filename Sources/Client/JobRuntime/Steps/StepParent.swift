@@ -17,15 +17,16 @@ struct StepParent {
     private var pmiSockets: [Int: Descriptor] = [:]
     private var inputs = TaskInputs()
     private var leftovers: StepLeftovers?
-    /// Queues reports to `srun` through the output thread, so blocked output delays no signal.
+    /// Sends reports to `srun` asynchronously, so that blocked output can't delay signals.
     private let reports: (queue: DispatchQueue, sender: JobLink, receiver: JobLink)
 
     /// Whether the node has sent SIGTERM to all processes.
     private var isStoppedByNode = false
     private var ownStop: ContinuousClock.Instant?
 
-    /// How long a stopping step waits for its node's SIGTERM before sending one itself; `client
-    /// kill` reaches only the first node.
+    /// How long a stopping step waits for its node to send SIGTERM, before doing so itself.
+    ///
+    /// The node may never send it, since `client kill` reaches only the job's first node.
     private static let nodeStopWait: Duration = .seconds(5)
 
     /// Runs the tasks that `srun` sends.

@@ -7,7 +7,7 @@ package struct StepThreads {
     /// Whether an option set the CPUs per task; if not, thread counts are only lowered.
     let isNamed: Bool
 
-    /// The thread-count variables that a script sets, even to the job's own values.
+    /// The thread-count variables that a script assigns, whatever their values.
     package static func names(setBy script: String) -> [String] {
         script.split { !$0.isUppercase && $0 != "_" && $0 != "=" }
             .compactMap { String($0).keyAndValue?.key }.filter(isCount).distinct

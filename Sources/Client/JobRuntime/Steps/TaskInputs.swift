@@ -39,7 +39,7 @@ struct TaskInputs {
         held = held.lowerBound..<held.upperBound + part.count
     }
 
-    /// Writes to the `ready` pipes; returns the input's size so far when a task first catches up.
+    /// Writes to the `ready` pipes; returns the input's size once some task has received it all.
     mutating func write(_ ready: Set<Int32>) -> Int? {
         readers = readers.compactMap { pipe, offset in
             var offset = offset

@@ -20,7 +20,7 @@ struct TaskOutputs: Sendable {
     mutating func add(_ stream: JobMessage.Stream, of rank: Int, file: Descriptor?) throws
         -> Descriptor
     {
-        // Only a per-task file is written directly: tasks share a per-node file.
+        // Let a task write directly only to its own file; shared files need whole lines.
         let pattern = stream == .output ? tasks.output : tasks.error
         if let file, tasks.labelWidth == 0, pattern?.uses(anyOf: "t") == true { return file }
         let (reader, writer) = try Descriptor.makePipe()
@@ -37,7 +37,7 @@ struct TaskOutputs: Sendable {
             Source(reader: socket, stream: .pmi, rank: rank, file: nil, buffer: LineBuffer()))
     }
 
-    /// Forwards output, and each `control` message after the output before it, until `done`.
+    /// Forwards output and `control` messages in order, until the `done` message.
     mutating func run(to link: JobLink, control: JobLink) {
         while true {
             let ready = Descriptor.ready(reading: sources.map(\.reader) + [control.input])
@@ -46,7 +46,7 @@ struct TaskOutputs: Sendable {
                 continue
             }
             let message = control.receive() ?? .done
-            // Drain the pipes first: one read usually does it; after `done`, read until empty.
+            // Forward pending output first: one read, or after `done` until the pipes are empty.
             while case let ready = Descriptor.ready(reading: sources.map(\.reader), until: .now),
                 !ready.isEmpty
             {

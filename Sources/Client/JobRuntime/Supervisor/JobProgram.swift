@@ -28,7 +28,7 @@ package enum JobProgram {
 
     /// The ssh replacement for `mpirun`; it passes on the script's variables and folder.
     static let shellName = "slurm-rsh"
-    /// The signals that a job's own processes pass on, and never die of.
+    /// The signals that a job's helper processes forward instead of exiting.
     static let passedSignals = [SIGHUP, SIGINT, SIGQUIT, SIGTERM] + taskSignals
     /// The signals that `srun` forwards to its tasks only, not to their children.
     package static let taskSignals = [SIGUSR1, SIGUSR2, SIGALRM]
@@ -41,7 +41,7 @@ package enum JobProgram {
 
     /// Runs the role that a command line names, and returns its exit code; `nil` if it names none.
     package static func run(_ line: [String]) -> Int32? {
-        // These roles signal every visible process, which is safe only in a container.
+        // Require a container: these roles signal every process that they can see.
         guard let name = line.first.flatMap({ LocalPath($0).names.last }), line.count > 1,
             [TaskClient.supervisorName, shellName].contains(name),
             access(TaskClient.folder, F_OK) == 0

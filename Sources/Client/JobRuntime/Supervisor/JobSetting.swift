@@ -1,4 +1,4 @@
-/// The variables that configure a job's supervisor; command lines would be public.
+/// Settings for a job's supervisor, passed as variables because command lines are public.
 package enum JobSetting: String, CaseIterable {
     /// The counts per node.
     case cpus, gpus
@@ -11,7 +11,9 @@ package enum JobSetting: String, CaseIterable {
     case limit
     /// `REQUEST@SECONDS`: the `JobSignal` for `--signal`, and its delay after the start.
     case warning
-    /// How often the job may requeue itself; if it may, its supervisor enforces the time limit.
+    /// How many times the job may requeue itself.
+    ///
+    /// If it may at all, the supervisor enforces the time limit instead of the node.
     case requeues
     /// The job's umask, in octal.
     case umask

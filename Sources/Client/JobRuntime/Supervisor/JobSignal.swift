@@ -1,9 +1,9 @@
 import Console
 import Model
 
-/// Signals for the processes of a job.
+/// Encodes requests to signal a job's processes as real-time signals.
 ///
-/// The API can signal only the job's `Supervisor`. Jobs of release 0.3.0 use the same numbers.
+/// The API can signal only the job's `Supervisor`. Release 0.3.0 uses the same numbers.
 package enum JobSignal {
     /// Which of a job's processes get a signal.
     package enum Audience: Int32 {

@@ -71,7 +71,7 @@ package struct JobSite: Sendable {
     /// Whether a job ID that a user wrote means this job.
     package func isNamed(_ name: String) -> Bool { name == id || name == memberName }
 
-    /// Starts a `JobProgram` on a node; the link is its input, and also its output if `answers`.
+    /// Starts a `JobProgram` on a node, with the link as stdin, and with `answers` as stdout.
     func start(_ role: JobProgram.Role, on host: String, answers: Bool = true) throws -> (
         link: JobLink, process: Child
     ) {
@@ -136,7 +136,7 @@ package struct JobSite: Sendable {
         variables.setSlurm("JOB_NODELIST", "NODELIST", to: hosts.joined(separator: ","))
         variables.setSlurm("NODEID", to: node)
         if gpus > 0 {
-            // The container has only the job's GPUs, but scripts count them in these variables.
+            // Only the job's GPUs are visible anyway, but scripts count them in these variables.
             let list = (0..<gpus).map(String.init).joined(separator: ",")
             variables.setSlurm("JOB_GPUS", to: list)
             variables["CUDA_VISIBLE_DEVICES"] = variables["CUDA_VISIBLE_DEVICES"] ?? list

@@ -3,7 +3,7 @@ import Console
 import Glibc
 import OperatingSystem
 
-/// The supervisor's socket, and the steps that wait or run; a step lasts as long as its connection.
+/// Serves the supervisor's socket and tracks steps, each of which ends with its connection.
 final class StepService {
     private struct Caller {
         let link: JobLink

@@ -62,7 +62,7 @@ final class Supervisor {
         if warning.count == 2 {
             alarms[.warning(request: warning[0])] = .now + .seconds(warning[1])
         }
-        // The node enforces the limit of a job that cannot requeue.
+        // If the job cannot requeue, the node enforces the time limit instead.
         if let limit, requeuesMax > 0 { alarms[.limit] = .now + limit }
         guard work.mode != .allocation else { return }
         var variables = site.variables
@@ -91,7 +91,7 @@ final class Supervisor {
             case .limit: stop(.timeout)
             case .kill:
                 signalAll([SIGKILL])
-                // Also ends an srun that is blocked writing its output.
+                // Disconnect the steps, to end any srun that is blocked writing its output.
                 steps.reset()
                 if let script { kill(script, SIGKILL) }
             }
@@ -103,7 +103,7 @@ final class Supervisor {
         case .release where work.mode == .allocation: code = 0
         case .requeue where requeuesMax > 0 && (ending == .cancel || ending == .byNode):
             return link.send(.failed("job \(site.id) is being canceled or moved"))
-        // The timeout has already signaled the job's processes.
+        // Skip `stop`: the timeout has already signaled the job's processes.
         case .requeue where requeueCount < requeuesMax && ending == .timeout: ending = .requeue
         case .requeue where requeueCount < requeuesMax: stop(.requeue)
         case .requeue where requeuesMax > 0:
@@ -134,7 +134,7 @@ final class Supervisor {
         }
     }
 
-    /// Asks all processes to end, as Slurm does; a later reason can override only a requeue.
+    /// Asks all processes to end, as Slurm does; a second call can only override a requeue.
     private func stop(_ new: Ending) {
         guard ending == nil || ending == .requeue && new != .requeue else { return }
         ending = new

@@ -13,7 +13,7 @@ final class JobLink: Sendable {
         self.output = Mutex(output ?? input)
     }
 
-    /// Blocks until the message is written; only `receive` reports a closed connection.
+    /// Blocks until the message is written; errors are ignored, and left to `receive`.
     func send(_ message: JobMessage) {
         var (frame, bytes) = (ByteWriter(), message.bytes)
         frame.fixed64(UInt64(bytes.count))

@@ -30,14 +30,14 @@ package enum JobMessage: Equatable, Sendable {
     case done
     case failed(String)
     case signal(Int32, Reach)
-    /// What a node needs to start processes as the sender would; `tasks` follows for a step.
+    /// The sender's command and environment; for a step, a `tasks` message follows.
     case shell(ShellState)
     case tasks(NodeTasks)
     /// A part of standard input; an empty one is its end.
     case input([UInt8])
     /// The number of input bytes that a node's fastest task has received.
     case taken(Int)
-    /// Whole lines from a task, or for its PMI library.
+    /// Whole lines of a task's output, or of its PMI traffic.
     case lines(Stream, task: Int, [UInt8])
     case ended(task: Int, ProcessEnd)
 

@@ -73,7 +73,7 @@ extension ProcessEnd {
             if status & 0xFF != 0x7F {
                 ends[child] = ProcessEnd(status: status)
             } else if status >> 8 == SIGTSTP {
-                // Resume after Ctrl-Z, since there is no shell to do so.
+                // Resume the child after Ctrl-Z, since there is no shell to do so.
                 kill(-child, SIGCONT)
             }
         }

@@ -50,7 +50,7 @@ struct ProcessTree {
         descendants(of: getpid()).reduce(into: [:]) { $0[$1] = statuses[$1] }
     }
 
-    /// The other processes that are parents of a step's tasks, and signal those tasks themselves.
+    /// The other `StepParent` processes, which signal their own tasks.
     var stepParents: Set<pid_t> {
         Set(
             statuses.filter { $0.value.name == TaskClient.supervisorName && $0.key != getpid() }

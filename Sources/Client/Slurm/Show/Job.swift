@@ -161,7 +161,7 @@ struct Job: Sendable {
     var nodeList: String? { nodes.count > 1 ? SlurmText.hostList(nodes) : node }
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
-    /// This process's environment if it runs in the job; a requeue is visible only there.
+    /// This process's environment, if it runs inside this job; only that shows requeues.
     private var own: Variables? { JobSite.current?.isNamed(id) == true ? .own : nil }
     var restartCount: Int { own?.number("SLURM_RESTART_COUNT") ?? max(0, (run?.attempt ?? 0) - 1) }
     var started: WallTime? {

@@ -74,7 +74,7 @@ struct JobList: Sendable {
     func tasks(_ filter: JobFilter) async throws -> [TaskView] {
         var found: [TaskView] = []
         if filter.ids.isEmpty {
-            // Ended states can't be filtered here: any array may have members in them.
+            // Filter only by open states, since a running array may have ended members.
             let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
             try await connection.forEachTask(
                 in: isOpenOnly ? RunState.open : [],
@@ -110,7 +110,7 @@ struct JobList: Sendable {
         }
     }
 
-    /// The lines of one task; an array that `client run` has submitted is one line, whatever its size.
+    /// A task's rows; an array from `client run` gets a single row.
     func jobs(of task: TaskView, in states: Set<JobState>, only wanted: Set<UInt32>? = nil)
         async throws -> [Job]
     {

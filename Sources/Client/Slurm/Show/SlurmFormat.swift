@@ -61,7 +61,7 @@ struct SlurmFormat<Row> {
         return formatter.string(from: Date())
     }
 
-    /// Writes the lines; users' texts are escaped already, and the format's own tabs must stay.
+    /// Writes the rows without escaping: values are already escaped, and tabs must stay.
     func write(_ rows: [Row], hasHeader: Bool) {
         let lines = (hasHeader ? [header] : []) + rows.map(line(of:))
         try? Output.deliver(lines.map { $0 + "\n" }.joined().utf8, to: 1)

@@ -71,7 +71,7 @@ struct Squeue: SlurmProgram {
 
     init(_ arguments: SlurmArguments) throws {
         self.arguments = arguments
-        // As in Slurm, the list of --jobs may also be a word of its own.
+        // As in Slurm, the job list may follow --jobs as a separate word.
         if !arguments.has("jobs") { try arguments.expectNoOperands() }
         ids = try JobID.list(arguments.list("jobs") + arguments.operands)
         let middle =

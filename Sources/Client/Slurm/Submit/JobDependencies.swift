@@ -96,7 +96,7 @@ struct JobDependencies {
             throw ClientFailure(
                 "--dependency aftercorr is not supported outside a shared folder: the members "
                     + "would lack the files of job \(number); use afterok")
-        // The files of another project must not replace this one's.
+        // Only wait for a parent from another folder: its files must not replace ours.
         case _ where parent.jobFolder != folder.path: return [wait]
         case _
         where parent.array == nil && option != .after

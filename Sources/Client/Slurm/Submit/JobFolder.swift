@@ -53,7 +53,7 @@ struct JobFolder {
 }
 
 extension TaskView {
-    /// The job's folder for this process: `/work` inside a job that has its own copy.
+    /// The job's folder as this process sees it: `/work` if it runs in the job's own copy.
     var jobFolder: String? {
         let isOwn = id == JobSite.current?.variables.listedTask
         return isOwn && spec?.files != nil ? TaskFiles.directory : self[.folder]

@@ -82,8 +82,8 @@ struct JobPlan {
             if software.isEmpty { warnOfModules(in: script) }
         }
         self[.exported] = exported.joined(separator: ",")
-        // With OMP_NUM_THREADS set, the node sets no per-library counts that would defeat a
-        // script's own value.
+        // Always set OMP_NUM_THREADS. Otherwise the node sets per-library thread counts, which
+        // would override a value that the script sets.
         let threads = nodeCount > 1 ? cpus / resources.tasks.share(among: nodeCount) : cpus
         variables.merge(["OMP_NUM_THREADS": "\(max(1, threads))"]) { own, _ in own }
         variables.merge(resources.variables) { $1 }
@@ -91,7 +91,7 @@ struct JobPlan {
         try readTimes(arguments, work)
         try readQueueing(arguments)
         try readArray(arguments)
-        // If a member is too old for the supervisor, the node rejects the job and names it.
+        // If any node is too old for the supervisor, the submission fails and names it.
         if origin.access.withClient == true || Self.needsSupervisor(work, arguments) {
             spec.container.withClient = true
             spec.command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
@@ -183,7 +183,7 @@ struct JobPlan {
         }
         let warning = try arguments["signal"].map(Self.warning)
         let minutes = try SlurmText.minutes(arguments["time"] ?? "0")
-        // A job that may requeue enforces its own time limit, since a requeue resets it.
+        // A requeue resets the time limit, so such a job's supervisor enforces it.
         let choice = arguments.last(of: "requeue", "no-requeue")
         var mayRequeue = false
         if case .script(let script, _, _) = work {
@@ -197,7 +197,7 @@ struct JobPlan {
         label(.minutes, "\(minutes)")
         self[.limit] = "\(minutes * 60)"
         guard let warning else { return }
-        // A program needs some time to set its handler up, also when its limit is short.
+        // Give the program at least 30 s to install its signal handler.
         let delay = max(minutes * 60 - warning.seconds, 30)
         self[.warning] = "\(warning.request)@\(delay)"
     }

@@ -8,7 +8,7 @@ struct JobResources {
     /// The total on all nodes.
     let tasks: Int
     private(set) var cpus: Int
-    /// In MiB; `nil` shares the node's unreserved memory, and 0 (until `fitted`) means all memory.
+    /// The memory in MiB; `nil` shares the unreserved memory, and 0 asks `fitted` for all.
     private(set) var memory: Int?
     let gpus: Int
     /// The model of GPU that is asked for.

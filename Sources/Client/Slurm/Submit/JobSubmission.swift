@@ -66,7 +66,7 @@ struct JobSubmission {
                 "\(tool): warning: each node has its own copy of the folder, and does not see what the others write"
             )
         }
-        // The client cannot tell what a script starts, so it sends an environment that it may need.
+        // Send the software environment: the client can't tell whether the script needs it.
         let choice = try SoftwareChoice(
             request.files, for: request.checkedSpec(), in: folder.path, variables: origin.variables)
         request.files.withEnv = choice.omitted != nil
@@ -89,7 +89,7 @@ struct JobSubmission {
         guard let folders = access.sharedDirs else {
             throw ClientFailure(connection.upgradeAdvice(for: "run Slurm jobs"))
         }
-        // The same path on another machine need not be the same folder.
+        // Use shared folders only on a node: elsewhere the path may be another folder.
         let shared = connection.isOnThisMachine ? folders : []
         let mask = umask(0)
         umask(mask)

@@ -34,7 +34,7 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
-        // Outside a job, start a new one. Exec sessions in a job have only the umask variable.
+        // Outside a job, submit one. The umask variable marks exec sessions inside a job.
         let marks = ["SLURM_JOB_ID", "SLURM_JOBID", JobSetting.umask.name]
         guard arguments.has("jobid") || marks.contains(where: { Variables.own[$0] != nil }) else {
             return try await runAsJob()

@@ -71,7 +71,7 @@ struct AttachedRun {
         return await (liveSync?.ending ?? submission.fileReturn).run(for: ended) ?? code
     }
 
-    /// Waits up to two seconds for the copy of the outputs, since a script may switch the node off next.
+    /// Waits up to 2 s for the outputs to be replicated, in case the node is switched off next.
     private func waitForSecondCopy(of ended: TaskView) async {
         guard ended.unconfirmed,
             ended.allOutputs.contains(where: {
@@ -83,7 +83,7 @@ struct AttachedRun {
 
     /// Stops the task if its output cannot be written, and still fetches its files.
     private func failure(after error: any Error, _ liveSync: LiveSync?) async -> any Error {
-        // A hangup may also have killed the output's reader, and caused this error.
+        // Check for a closed terminal, which may have caused this error.
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
         if submission.fileReturn.isWanted {

@@ -53,7 +53,7 @@ package struct Attachment {
                 "the terminal was closed; the task continues; see: client logs \(task)",
                 code: WriteFailure.closedPipeExitCode)
         }
-        // `SignalForwarder.heedTerminal` ends the task before this is shown.
+        // `SignalForwarder.heedTerminal` stops the task, as this message promises.
         return write.ending(
             errorCode: 125,
             advice: "stopping the task if it is still running; see its output with: client "

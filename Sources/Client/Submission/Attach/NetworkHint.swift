@@ -35,7 +35,7 @@ package enum NetworkHint {
             return
         }
         guard let output = await OutputTail.of(task, connection), isSuggested(by: output),
-            // The view at the end of a log has no spec.
+            // Refetch the task: the copy sent at the end of a log has no spec.
             let whole = try? await connection.task(task.id), whole.spec?.container.network == "none"
         else { return }
         Output.notice(text)

@@ -8,16 +8,16 @@ import Glibc
 /// Forwards the signals of `client run` to its task, or cancels the task.
 ///
 /// The first Ctrl-C is forwarded, another within 1 s cancels the task, and a third exits the
-/// client. Before the task is accepted, the first one exits. An array or a waiting task has no
-/// single program to signal, so the first Ctrl-C cancels it. If the array has already ended and
-/// only its output and files are still arriving, the client exits.
+/// client. An array or a waiting task has no single program to signal, so the first Ctrl-C cancels
+/// it. The first Ctrl-C exits if the task is not yet accepted, or if it is an ended array whose
+/// results are still arriving.
 ///
-/// SIGTERM and SIGHUP come from callers that want the work stopped, and may resubmit it. They are
-/// forwarded too, but a task that has not started or would restart is canceled. So is a task whose
-/// node is lost before the program exits, since it would restart without having got the signal.
+/// SIGTERM and SIGHUP mean that the caller wants the work stopped, and may resubmit it. They are
+/// forwarded, but a task that has not started or would restart is canceled. That includes a task
+/// whose node is lost, since it would restart without having got the signal.
 ///
 /// The client exits early if it can neither signal nor cancel, or if a canceled task cannot stop
-/// yet: the nodes store the cancel, and the client's caller must not have to wait for them.
+/// yet: the nodes store the cancel, so the caller need not wait.
 final class SignalForwarder: @unchecked Sendable {
     private let task: String
     private let runsAgain: Bool
@@ -42,8 +42,9 @@ final class SignalForwarder: @unchecked Sendable {
     /// The request timeout after a signal; short, since its sender may soon kill the client.
     private static let answerWait: Duration = .seconds(5)
 
-    /// How long the client retries an unreachable node: enough for a restarting daemon to serve its
-    /// clients for up to 2 s, and then to read its disk.
+    /// How long the client retries an unreachable node, which is enough for a daemon restart.
+    ///
+    /// The old daemon takes up to 2 s to stop, and the new one must read its disk.
     private static let absenceMax: Duration = .seconds(15)
 
     /// The polling interval for the task, in seconds.
@@ -64,7 +65,7 @@ final class SignalForwarder: @unchecked Sendable {
         /// A second Ctrl-C within this time cancels the task.
         static let pairWithin: Duration = .seconds(1)
 
-        /// How long after a failed forward the next Ctrl-C exits; later, the node may be back.
+        /// For this long after a failed forward, Ctrl-C exits instead of trying the node again.
         static let cutOffTime: Duration = .seconds(10)
 
         /// Whether the task is canceled: its program has been told to end.
@@ -116,10 +117,9 @@ final class SignalForwarder: @unchecked Sendable {
     /// Waits for the pending request to signal or cancel the task.
     func settle() async { await lock.withLock { ending }?.value }
 
-    /// Ends the task as on SIGHUP when its output can't be written: the terminal was closed (its
-    /// SIGHUP comes later), the reader of a pipe has gone, or a write has failed.
+    /// Ends the task, as on SIGHUP, after a closed terminal, a closed pipe or a failed write.
     ///
-    /// - Returns: Whether the task is being ended because the terminal was closed.
+    /// - Returns: Whether the cause is a closed terminal, whose own SIGHUP comes later.
     func heedTerminal() -> Bool {
         let isHungUp = Output.isHungUp(1) || Output.isHungUp(2)
         // Under `nohup` a task outlives the terminal.
@@ -186,7 +186,8 @@ final class SignalForwarder: @unchecked Sendable {
                 ) { try await endTask(signal, connection) }
                 beginWatch(signal, after: attempt, connection)
             } catch let error as ServerError where error.code == .conflict {
-                // The task has already ended; after SIGHUP, still fetch its files.
+                // The task has already ended. Keep fetching its files, unless it is an array and
+                // the signal is SIGTERM.
                 if isArray, signal == SIGTERM { leave(signal, endedText) }
             } catch {
                 let cause = (error as? ServerError)?.message ?? "the node can't be reached"
@@ -205,7 +206,7 @@ final class SignalForwarder: @unchecked Sendable {
         while !runsAgain, !isArray {
             let view = try await look(connection)
             if view.state == .running, try await send(signal, connection) { return view.token }
-            // The program may already run and print before its node has replicated that state.
+            // Poll briefly: the program may be running before this node knows it.
             guard [.claimed, .running].contains(view.state),
                 ContinuousClock.now - begin < SignalForwarder.propagationMax
             else { break }

@@ -10,7 +10,7 @@ enum StopAuthority {
     case nobody
 
     init(of task: TaskView, among nodes: [NodeView]) {
-        // A lost node's name may be reused, so also check the connected node's `waitsFor`.
+        // Check `waitsFor` too: a live node may have reused the lost node's name.
         let isHeld = task.state != .queued && task.waitsFor == nil
         if isHeld, nodes.contains(where: { $0.name == task.node && $0.state.isUp }) {
             self = .node

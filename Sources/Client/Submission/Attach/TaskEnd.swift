@@ -7,7 +7,7 @@ package enum TaskEnd {
     /// The exit code of a timed-out task, as with coreutils' `timeout`.
     private static let timeoutCode: Int32 = 124
 
-    /// Describes how an incomplete task ended; `nil` if there is nothing to explain.
+    /// Describes how an unsuccessful task ended; `nil` if there is nothing to explain.
     static func words(on task: TaskView) -> String? {
         if task.outOfMemory {
             // The node gives details when it was the shared memory that ran out.
@@ -21,8 +21,7 @@ package enum TaskEnd {
         return "\(end): \(cause)"
     }
 
-    /// The exit code for a finished task; prints any details that the code does not convey, with
-    /// `name` if there are several tasks.
+    /// A finished task's exit code; also prints its details, with `name` if there are several.
     static func code(of task: TaskView, name: String? = nil) -> Int32 {
         let subject = name.map { "task \($0)" } ?? "the task"
         if let array = task.array, task.state != .complete {
@@ -39,11 +38,11 @@ package enum TaskEnd {
         switch task.state {
         case .complete: return 0
         case .failed:
-            // A program may exit with 0 when it is stopped for a timeout.
+            // Ignore code 0, which a timed-out program may exit with.
             if let code = task.exitCode, code != 0 { return code }
             return task.has(.timedOut) ? timeoutCode : 1
         case .canceled: return task.exitCode.map { $0 == 0 ? 143 : $0 } ?? 143
-        // A program that exits with 0 when its node stops it has not finished its work.
+        // Code 0 becomes 125: a program that its node stopped has not finished its work.
         default: return task.exitCode.map { $0 == 0 ? 125 : $0 } ?? 125
         }
     }

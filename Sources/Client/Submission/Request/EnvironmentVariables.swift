@@ -84,7 +84,7 @@ package enum EnvironmentVariables {
 }
 
 extension ExecRequest {
-    /// The request, checked, with this terminal's size and the local values of the variables that it names.
+    /// The validated request, with the terminal's size and local variable values filled in.
     package func completed(hasTerminal: Bool) throws -> ExecRequest {
         var request = self
         if hasTerminal {

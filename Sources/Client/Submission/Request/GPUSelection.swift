@@ -9,7 +9,7 @@ import Model
 struct GPUSelection {
     /// How many GPUs the task has on each node.
     let count: Int
-    /// Whether the task starts with the variable, as a Slurm job does, so that a default has no effect.
+    /// Whether the variable is preset, as in Slurm jobs, so that scripts' defaults don't apply.
     var isSet = false
     /// The base folder for relative script paths.
     var folder = "."
@@ -23,7 +23,7 @@ struct GPUSelection {
     /// How many members of a grid are tried.
     private static let memberCountMax = 1_000
 
-    /// A warning about the first value that hides GPUs; `script` is a job's.
+    /// A warning about the first value that hides GPUs; `script` is a batch script's text.
     func notice(for spec: SpecView, script: String? = nil) -> String? {
         guard count > 0 else { return nil }
         let setting = spec.environment?.last { $0.hasPrefix("\(Self.name)=") }

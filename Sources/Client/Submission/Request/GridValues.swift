@@ -1,11 +1,11 @@
-/// Reads a `--grid` setting as people type it: a comma inside brackets or quotes belongs to its value.
+/// Parses a `--grid` setting, in which commas inside brackets or quotes don't separate values.
 ///
-/// Nodes split at every comma without a backslash, and stored grids must keep their members, so the client
-/// adds the backslashes.
+/// The client escapes those commas with backslashes. Nodes split at every unescaped comma, and
+/// changing that would alter the members of stored grids.
 package struct GridValues {
     /// The setting as `Grid` reads it.
     package let setting: String
-    /// What the user is told if a bracket stays open, and commas after it therefore separate values.
+    /// The warning for an unclosed bracket, after which commas still separate values.
     package let notice: String?
 
     /// Reads `NAME=VALUES`.
@@ -30,7 +30,7 @@ package struct GridValues {
                 "=,:([{ ".utf8.contains(text[index - 1]),
                 let end = next(byte, after: index)
             {
-                // A quote groups only after a separator; elsewhere it is an apostrophe or a unit.
+                // Only a quote after a separator starts a string, unlike in it's or 5".
                 groups.insert(contentsOf: index..<end)
                 index = end
             }

@@ -9,7 +9,7 @@ enum JupyterServer {
 
     /// Whether a task starts a Jupyter server as root, without the flag.
     static func needsFlag(_ spec: SpecView) -> Bool {
-        // An image may name another user.
+        // Skip tasks with an image, whose user may not be root.
         guard spec.image == nil, spec.container.user == nil,
             !spec.command.contains(where: { $0.contains("allow-root") || $0.contains("allow_root") }
             )

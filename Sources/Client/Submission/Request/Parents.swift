@@ -29,9 +29,9 @@ enum Parents {
         return resolved
     }
 
-    /// Applies a parent's `--after-*` condition to uploads from it, if the parent has checkpoints.
+    /// Lets `--upload-from` follow the parent's `--after-*` condition, if it has checkpoints.
     ///
-    /// A Slurm job needs no checkpoint: it expects whatever a failed parent has left.
+    /// A Slurm job needs no checkpoint: it takes whatever a failed parent has left.
     private static func takingCheckpoints(
         _ dependencies: [DependencyView], isJob: Bool, _ connection: Connection
     )
@@ -61,7 +61,7 @@ enum Parents {
     }
 
     private static func id(of name: String, _ connection: Connection) async throws -> String {
-        // The node checks whole IDs when the task is submitted.
+        // Skip the lookup of a full ID: the node checks it on submission.
         if let id = TaskID(name) { return id.description }
         let parent: TaskView
         do {

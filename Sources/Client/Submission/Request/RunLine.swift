@@ -5,8 +5,7 @@ import Workspace
 
 /// The command line that resubmits a displayed task.
 ///
-/// Environment values are hidden: where they are missing, the line takes them from the shell that
-/// runs it.
+/// Variables whose values are hidden are taken from the shell that runs the line.
 package struct RunLine {
     /// The unquoted arguments.
     package var words: [String] {
@@ -114,7 +113,7 @@ package struct RunLine {
             return isNamed && folder != SoftwarePlan.uvPlace ? folder : nil
         }
         return named.flatMap { folder -> [String] in
-            // Recover a /work folder's local path from its link.
+            // For a folder in /work, find its local path from the symlink to it.
             guard folder.lies(in: TaskFiles.directory),
                 let link = links.first(where: { folder.lies(in: $0.target) })
             else { return ["--with", folder] }
@@ -152,7 +151,7 @@ package struct RunLine {
     /// Removes the values that a node shows although the user did not set them.
     private static func withoutImpliedValues(_ spec: SpecView) -> SpecView {
         var spec = spec
-        // An older node does not say which limits were set; three default values mean that none was.
+        // Older nodes lack `unnamedLimits`: if all three have defaults, assume none was set.
         let areDefaults =
             (spec.cpus, spec.memory, spec.pids) == (defaults.cpus, defaults.memory, defaults.pids)
         let unnamed = spec.unnamedLimits ?? (areDefaults ? ["cpus", "memory", "pids"] : [])
@@ -166,7 +165,8 @@ package struct RunLine {
         // Drop the variables that `--here` and `--with` set themselves.
         let chosen = (spec.localVariables ?? []).compactMap { $0.keyAndValue?.key }
         spec.environment?.removeAll { chosen.contains($0.keyAndValue?.key ?? $0) }
-        // Omit `pause`, but keep `rerun`, which tasks older than `pause` also show.
+        // Omit `pause`, the default. Keep `rerun`, although for a task from an older release it may
+        // also have been the default.
         if spec.onPartition == "pause" { spec.onPartition = defaults.onPartition }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }

@@ -30,7 +30,7 @@ extension RunRequest {
         // Prepare before catching signals, so that Ctrl-C aborts the pull or the upload.
         var (id, submission) = try await request.prepare(on: connection, linksFolder: true)
         let isToldOfInput = showUnreadInput()
-        // Check again: the pipe's writer may be slow to start.
+        // Check again at the end: the pipe's writer may be slow to start.
         defer { if !isToldOfInput { _ = showUnreadInput() } }
         let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
         let interrupts =
@@ -71,7 +71,7 @@ extension RunRequest {
     private var isArray: Bool { spec.array != nil }
     private var hasInput: Bool { spec.stdin == true }
 
-    /// The request with `-i` added for `COMMAND <FILE` in a project, if the file is unread.
+    /// This request with `-i` added, if it is in a project and stdin is an unread file.
     private var readingInputFile: RunRequest? {
         guard files.project != nil, !hasInput, !isDetached, !isArray, spec.terminal == nil,
             spec.restart == nil,

@@ -52,7 +52,7 @@ package struct RunRequest {
         spec.environment = ((listed ?? []) + (spec.environment ?? [])).nonEmpty
     }
 
-    /// The spec before any file is read; checked as the node will, but sooner and without a network.
+    /// The spec, validated locally by the node's rules, before any file is read.
     package func checkedSpec() throws -> SpecView {
         guard !spec.command.isEmpty || spec.image != nil else {
             throw ClientFailure(run: "specify a command, such as: client run ls -l")
@@ -98,7 +98,7 @@ package struct RunRequest {
             nodes: { (try? await connection.nodes()) ?? [] })
         plan.notices.forEach(Output.notice)
         if let image = spec.image { try await connection.prepare(image: image, pull ?? .missing) }
-        // Create the ID before reading files: downloads keep files newer than its timestamp.
+        // Create the ID first: downloads won't overwrite files edited after its timestamp.
         let id = jobID ?? TaskID.new()
         var request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
         if !isJob, spec.files != nil || entries != nil || plan.uploads.fallbackProgram != nil {

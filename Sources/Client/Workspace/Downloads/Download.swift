@@ -54,7 +54,7 @@ package final class Download: @unchecked Sendable {
     private let local: LocalMerge
     private var fetched: FetchedResults
     private var missing = MissingParts()
-    /// Local files from before this time were not written by another rank or chunk.
+    /// The download's start time; older local files can't be from another rank or chunk.
     private lazy var startNanoseconds = Self.nextFileTime()
     /// Held while files are written.
     private let writing = Mutex(())
@@ -67,7 +67,7 @@ package final class Download: @unchecked Sendable {
     /// The shorter retry limit for the remaining parts, once one part has failed.
     private static let laterAbsenceMax: Duration = .seconds(2)
 
-    /// Local files that changed after the time in the task's ID are kept.
+    /// Creates a download, which keeps local files edited since the task's submission.
     init(
         _ request: FileSelection.Request, of task: TaskView, for purpose: Purpose,
         into destination: Destination, _ api: BlobAPI
@@ -278,7 +278,8 @@ package final class Download: @unchecked Sendable {
         }
         options.group = options.author
         options.author += " \(indices)"
-        // Cap the cutoff time, so no part replaces another's file if the ID's clock is ahead.
+        // Cap the overwrite cutoff at the download's start. Otherwise, if the task ID's timestamp
+        // is in the future, one part could overwrite another's file.
         let start = startNanoseconds
         options.unchangedSinceNanoseconds =
             purpose == .copy(force: true)
@@ -297,7 +298,7 @@ package final class Download: @unchecked Sendable {
         if let unstored = part.unstored, unstored.error == nil {
             local.partialParts.append(part.label)
         }
-        // The cache is read and written whole, so use it only if a file will be replaced.
+        // The cache is slow to load and save, so use it only if a file will be replaced.
         guard let cache = destination.cache else { return }
         try manifest.forEachEntry(from: source) { entry in
             guard options.cache == nil, entry.kind != .folder else { return }

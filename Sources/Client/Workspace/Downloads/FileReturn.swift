@@ -55,7 +55,7 @@ package struct FileReturn: Sendable {
         }
     }
 
-    /// Names the patterns that matched nothing, and compares the folder; call it if no part is missing.
+    /// Reports unmatched patterns and folder differences; call it only if no part is missing.
     package func conclude(unmatched patterns: [String]) throws {
         for pattern in patterns {
             Output.notice("--download \(Shell.quoted(pattern)) matched no file in /work")

@@ -5,7 +5,7 @@ import FileTrees
 package struct FileSelection {
     /// What the user asked for.
     package enum Request: Sendable {
-        /// All files, but the top-level `.git` only if named, and bytecode only with patterns.
+        /// All files; the top-level `.git` and Python bytecode are included only through patterns.
         case all(patterns: [String])
         /// A file, a folder or a glob, as `client cp` takes it.
         case path(String)
@@ -47,7 +47,7 @@ package struct FileSelection {
     private let includesGit: Bool
     private let omission: PathOmission
 
-    /// Skipped by default, since a task could run code here through Git hooks and settings.
+    /// Git's folder, skipped by default because its hooks would let a task run code here.
     private static let git = Array(".git".utf8)
 
     init(
@@ -67,7 +67,7 @@ package struct FileSelection {
             takesContent = text.fields(separatedBy: "/").last == "."
             let pattern = subpath
             try follow(manifest, source)
-            // A name that contains `*`, `?` or `[` means itself if it exists.
+            // Treat `*`, `?` and `[` as a glob only if no file has that literal name.
             let start = DownloadGlobs.literalStart(of: pattern)
             guard entryCount == 0, start != pattern else { return }
             (subpath, takesContent) = (start, true)
@@ -138,7 +138,7 @@ package struct FileSelection {
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         isWhole = true
         var parents: [TreePath] = []
-        // The selected files whose paths are a prefix of the current one, to match journals.
+        // Selected files whose path is a prefix of this entry's, which may be their journal.
         var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
             files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }
@@ -157,7 +157,7 @@ package struct FileSelection {
                 return leaveOut(entry)
             }
             guard !isHidden(entry.path) else {
-                // Don't report a skipped index: even `git status` writes it.
+                // Don't report skipping `.git/index`: even `git status` changes it.
                 return omitsGit =
                     omitsGit
                     || entry.kind != .folder && !entry.path.name.elementsEqual("index".utf8)

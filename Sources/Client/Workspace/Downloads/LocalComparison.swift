@@ -4,8 +4,7 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Reports how the uploaded folder differs from what a local run would have left, and applies
-/// `--delete`.
+/// Reports how the local folder differs from the task's final copy, and applies `--delete`.
 ///
 /// The merges of one download use it one at a time.
 package final class LocalComparison: @unchecked Sendable {
@@ -40,7 +39,7 @@ package final class LocalComparison: @unchecked Sendable {
             deletes: spec.delete == true, records: UploadCacheFolder())
     }
 
-    /// Records the files that a rank or chunk deleted; skips a repeat of the previous marks.
+    /// Records the files that a rank or chunk deleted, unless they equal the previous part's.
     func add(_ marks: OutputMarks, from tree: TreeView?) {
         if tree != latestMarks { comparison.add(marks) }
         latestMarks = tree

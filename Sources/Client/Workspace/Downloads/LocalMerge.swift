@@ -53,7 +53,7 @@ final class LocalMerge {
     /// How many untouched folders are listed before a final "more" line.
     private static let untouchedCountMax = 10
 
-    /// Creates the state; an `author`, by default the task, may overwrite its own earlier files.
+    /// Creates the state; files from the same `author` (default: the task) may be overwritten.
     init(of task: String, records: UploadCacheFolder?, author: String? = nil) {
         (self.task, self.author) = (task, author ?? task)
         origins = records?.origins(for: task) ?? FileOrigins()

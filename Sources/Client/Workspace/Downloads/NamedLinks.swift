@@ -24,7 +24,8 @@ final class NamedLinks {
         let patterns = (try? DownloadGlobs(spec.files?.download ?? []))?.literalPaths ?? []
         let results = patterns + spec.checkpointFolders.compactMap { try? TreePath($0) }
         var named = results.flatMap { links(on: "\(files.top)/\($0)") }
-        // Someone else may have written magpie.toml; the user confirmed only its paths' targets.
+        // Don't trust links on the paths in magpie.toml: someone else may have written it, and the
+        // user confirmed only their targets.
         let listed = files.project?.file.uploads.map(\.path) ?? []
         for source in (try? files.sources(in: ".")) ?? [] {
             guard let sent = LocalPath(source.path).resolved else { continue }

@@ -28,7 +28,7 @@ package struct TaskCopy {
         let here = LocalPath(".").resolved ?? "/"
         var top = "."
         if let sent = task.spec?.resultFolder, sent != here {
-            // The submitter supplied this path, and it may belong to another machine.
+            // Check the submitter's folder before using it: it may be on another machine.
             guard LocalPath(sent).type == S_IFDIR, try await node.access().name == task.submitter,
                 try UploadCacheFolder()?.origins(for: task.id).knowsUpload == true
                     || Project.find()?.top == sent
@@ -85,7 +85,7 @@ package struct TaskCopy {
             let start = DownloadGlobs.literalStart(of: try TreePath(path))
             notices = await StoppedAttempts(api: api, task: task, path: start).notices()
         }
-        // Print these even on failure: only an earlier attempt may have the path.
+        // Print these even on failure: the path may exist only in an earlier attempt.
         defer { for notice in notices { Output.error(notice) } }
         let choice = TaskResults.Choice(path: path, checkpoint: from, attempt: attempt, rank: rank)
         let results = try await TaskResults(of: task, choice, api)
