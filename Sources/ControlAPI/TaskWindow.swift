@@ -1,6 +1,6 @@
 package import Model
 
-/// The part of a task list that is wanted: recent tasks, the newest few, or both.
+/// A filter on a task list, by end time, by count, or both.
 package struct TaskWindow: Hashable, Sendable {
     /// What makes one task newer than another.
     package enum Recency: String, Sendable {
@@ -31,7 +31,7 @@ package struct TaskWindow: Hashable, Sendable {
         self.newest = newest
     }
 
-    /// Reads the query parameters of the list route, which `value` looks up by name.
+    /// Parses a task list's query parameters; `value` looks one up by name.
     package init(now: WallTime, value: (String) -> String?) throws(InvalidInput) {
         self.init()
         if let text = value("since") {

@@ -1,9 +1,9 @@
 package import Model
 
-/// The local times that a cron expression names.
+/// The local times that a cron expression matches.
 ///
-/// Queries take time in proportion to the months that they span, however many matches those hold.
-/// Only times within `LocalMinute.values` match.
+/// A query's cost is linear in the months it spans, not in the matches. Only times within
+/// `LocalMinute.values` match.
 ///
 /// Source: Debian's crontab(5).
 package struct CronExpression: Hashable, Sendable {
@@ -13,11 +13,11 @@ package struct CronExpression: Hashable, Sendable {
     private let daysOfMonth: UInt64
     private let months: UInt64
     private let daysOfWeek: UInt64
-    /// Whether a day must be in both day fields, or in either.
+    /// Whether both day of month and day of week must match, rather than either.
     ///
-    /// Cron looks at the first character only: `*/2` counts as unrestricted, and `1-31` does not.
+    /// As in cron, both must if either field starts with `*`, so `*/2` differs from `1-31/2`.
     private let needsBothDays: Bool
-    /// Whether the minute or the hour starts with `*`, so that it names no fixed time of day.
+    /// Whether the minute or hour field starts with `*`.
     ///
     /// Debian's cron(8) runs such a job again while clocks repeat an hour.
     package let isWildcard: Bool
@@ -38,7 +38,7 @@ package struct CronExpression: Hashable, Sendable {
         daysOfWeek = try CronField.dayOfWeek.parse(fields[4])
         needsBothDays = fields[2].first == "*" || fields[4].first == "*"
         isWildcard = fields[0].first == "*" || fields[1].first == "*"
-        // Every date of a leap year falls on every day of the week sooner or later.
+        // Check only that the date exists: it falls on every weekday in some year.
         let earliestDay = daysOfMonth.trailingZeroBitCount
         let hasDate = (1...12).contains {
             months.has($0) && earliestDay <= CalendarMonth(year: 2000, number: $0).dayCount
@@ -78,7 +78,7 @@ package struct CronExpression: Hashable, Sendable {
 
     /// The `number`-th match after a time, counted from 1.
     package func match(_ number: UInt64, after start: LocalMinute) -> LocalMinute? {
-        // Fail fast: a removed schedule asks past the end, which would scan to year 9999.
+        // Removed schedules ask for a huge `number`; do not scan to year 9999 for it.
         let end = LocalMinute.values.upperBound
         guard number > 0, number <= end - start.value.clamped(to: -1...end) else { return nil }
         var (month, index) = position(after: start)

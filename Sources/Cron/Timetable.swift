@@ -8,7 +8,7 @@ package struct Timetable: Sendable {
     private let zone: ZoneRules
     private let repeatsAfter: WallTime?
 
-    /// Makes a timetable; see `ScheduleSpec.repeatsAfter`.
+    /// Makes a timetable; repeated hours run twice only after `repeatsAfter`.
     package init(_ expression: CronExpression, in zone: ZoneRules, repeatsAfter: WallTime?) {
         self.expression = expression
         self.zone = zone
@@ -36,7 +36,7 @@ package struct Timetable: Sendable {
         }
     }
 
-    /// The range of matches repeated by a clock change directly before `match`, if any.
+    /// The matches that run twice because clocks go back just before `match`, if any.
     package func repeats(before match: LocalMinute) -> ClosedRange<LocalMinute>? {
         guard repeatsAfter != nil,
             let last = expression.latest(atOrBefore: LocalMinute(match.value - 1)),
@@ -47,7 +47,7 @@ package struct Timetable: Sendable {
 
     /// The last run due by `time` in the series that starts at `first`, or else `first`.
     ///
-    /// A series ends where a repeated hour begins or ends.
+    /// A series is a sequence of runs that ends where a repeated hour begins or ends.
     package func lastInRow(from first: DueTime, at time: WallTime) -> DueTime {
         var last = zone.latestDue(at: time)
         if first.isRepeat {
@@ -64,7 +64,7 @@ package struct Timetable: Sendable {
         return DueTime(max(match, first.minute), isRepeat: first.isRepeat)
     }
 
-    /// The due time after the first occurrence of `minute`, skipping repeats up to `time`.
+    /// The next due time after `minute` first occurs, ignoring repeats due by `time`.
     private func next(after minute: LocalMinute, repeatedAfter time: WallTime?) -> DueTime? {
         let match = expression.next(after: minute)
         if let repeatsAfter, let fold = zone.fold(containing: minute),

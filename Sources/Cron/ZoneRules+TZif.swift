@@ -42,7 +42,7 @@ private struct ZoneFile {
         func transitions() throws(CronError) -> [ZoneRules.Transition] {
             guard types.allSatisfy({ $0 < offsetsSeconds.count }) else { throw .notZoneFile }
             return zip(times, types).map { seconds, type in
-                // Some files begin with a transition at the Big Bang.
+                // Clamp to avoid overflow: some files start at the Big Bang.
                 let milliseconds = Int64(seconds.clamped(to: -(1 << 50)...(1 << 50))) * 1_000
                 return ZoneRules.Transition(
                     at: WallTime(milliseconds: milliseconds),
@@ -62,7 +62,7 @@ private struct ZoneFile {
         guard leaps == 0 else { throw CronError("it counts leap seconds, unlike system clocks") }
         let block = Block(
             times: try numbers(times, size: timeSize), types: try take(times),
-            // After its offset, a type has two bytes that do not matter here.
+            // Drop the two unused bytes after each type's UTC offset.
             offsetsSeconds: try numbers(types, size: 6).map { $0 >> 16 })
         _ = try take(counts[5] + flags)
         return block

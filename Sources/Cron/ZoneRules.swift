@@ -1,6 +1,6 @@
 package import Model
 
-/// A time zone's offsets from UTC over time, which say when each local time is due.
+/// A time zone's UTC offsets over time, which map local times to instants.
 ///
 /// For a time `t` from 1970 on and a local time `m`, `latestDue(at: t) >= m` exactly when
 /// `instant(of: m) <= t`.
@@ -51,12 +51,12 @@ package struct ZoneRules: Hashable, Sendable {
     /// When a local time is due: the first time that clocks show it, or jump over it.
     package func instant(of minute: LocalMinute) -> WallTime { instant(of: minute, since: 0) }
 
-    /// The instant of a due time; a repeat that this zone lacks maps to the first occurrence.
+    /// When a run is due; `isRepeat` is ignored if this zone does not repeat that time.
     package func instant(of due: DueTime) -> WallTime {
         instant(of: due.minute, since: due.isRepeat ? fold(containing: due.minute)?.index ?? 0 : 0)
     }
 
-    /// The latest local time that is due; it stands still while clocks repeat an hour.
+    /// The latest local time reached by `time`; constant while clocks repeat an hour.
     package func latestDue(at time: WallTime) -> LocalMinute { latestDue(at: time, since: 0) }
 
     /// The repeated range that contains a local time, if any.
@@ -64,7 +64,7 @@ package struct ZoneRules: Hashable, Sendable {
         folds.first { $0.minutes.contains(minute) }
     }
 
-    /// The latest minute of a fold whose repeat is due; if none, the minute before the fold.
+    /// The last minute of `fold` shown twice by `time`, or else the minute before `fold`.
     func latestRepeat(in fold: Fold, at time: WallTime) -> LocalMinute {
         let before = LocalMinute(fold.minutes.lowerBound.value - 1)
         guard transitions[fold.index].at <= time else { return before }
@@ -115,7 +115,7 @@ package struct ZoneRules: Hashable, Sendable {
         return folds
     }
 
-    /// The last transition that is not after a time.
+    /// The index of the last transition at or before a time.
     private func transitionIndex(at milliseconds: Int64) -> Int {
         var (low, high) = (0, transitions.count)
         while high - low > 1 {

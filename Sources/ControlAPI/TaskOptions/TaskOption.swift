@@ -27,7 +27,7 @@ package struct TaskOption: Sendable {
             (self.name, self.short, self.valueName) = (name, short, valueName)
         }
 
-        /// The word to print: the short form only for a switch, as in `-i`.
+        /// The flag as printed: `-i` for a switch with a short name, else `--name`.
         var word: String {
             if valueName == nil, let short { "-\(short)" } else { "--\(name)" }
         }
@@ -90,7 +90,8 @@ package struct TaskOption: Sendable {
             do throws(InvalidInput) {
                 spec[keyPath: property] = try type.read(value)
             } catch {
-                // Errors of an object-valued option may already name a subfield.
+                // Name the option in the error, unless it already names one of the option's
+                // subfields.
                 throw error.field?.hasPrefix("\(key).") == true
                     ? error : InvalidInput(field: key, error.cause)
             }

@@ -30,7 +30,7 @@ package struct ClockZone: Sendable {
         return "\(clock)\(minutes < 0 ? "-" : "+")\(digits[0]):\(digits[1])"
     }
 
-    /// A time from the API in this zone; any other text stays as it is.
+    /// Converts an API timestamp to this zone; other text is unchanged.
     package func text(_ apiTime: String, showsMilliseconds: Bool = false) -> String {
         guard let written = WrittenTime(apiTime), let time = written.times(in: .utc).first
         else { return apiTime }

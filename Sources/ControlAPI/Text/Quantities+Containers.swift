@@ -1,7 +1,7 @@
 package import Model
 
 extension Quantities {
-    /// `SIGTERM`, `TERM`, `15` or `RTMIN+3`.
+    /// Parses `SIGTERM`, `TERM`, `15` or `RTMIN+3`.
     package static func signal(_ text: String) throws(InvalidInput) -> Int32 {
         guard let number = SignalName.number(text) else {
             throw InvalidInput(
@@ -11,7 +11,7 @@ extension Quantities {
         return number
     }
 
-    /// `PATH[:size=SIZE]`.
+    /// Parses `PATH[:size=SIZE]`.
     package static func tmpfs(_ text: String) throws(InvalidInput) -> TmpfsMount {
         let parts = text.fields(separatedBy: ":")
         guard parts.count <= 2, ContainerOptions.isMountTarget(parts[0]),
@@ -39,7 +39,7 @@ extension Quantities {
         return TmpfsMount(target: parts[0], sizeBytes: size)
     }
 
-    /// `NAME=SOFT[:HARD]`, numbers or `unlimited`.
+    /// Parses `NAME=SOFT[:HARD]`, where a limit is a number or `unlimited`.
     package static func ulimit(_ text: String) throws(InvalidInput) -> Ulimit {
         let problem = InvalidInput(
             field: "ulimits",

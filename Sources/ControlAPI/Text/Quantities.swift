@@ -38,14 +38,14 @@ package enum Quantities {
         return isMillis ? number / 1_000 : number
     }
 
-    /// A text without the blanks and line ends around it.
+    /// The text without leading and trailing whitespace.
     static func trimmed(_ text: some StringProtocol) -> String {
         var rest = String(text.drop(while: \.isWhitespace))
         while rest.last?.isWhitespace == true { rest.removeLast() }
         return rest
     }
 
-    /// `HOST:CONTAINER[:ro|:rw]`.
+    /// Parses `HOST:CONTAINER[:ro|:rw]`.
     package static func volume(_ text: String) throws(InvalidInput) -> VolumeMount {
         let parts = text.fields(separatedBy: ":")
         let isReadOnly = parts.count == 3 && parts[2] == "ro"
@@ -84,7 +84,7 @@ package enum Quantities {
         }
     }
 
-    /// How many disks must hold a task: a number from 1 on, or `majority`, which is `nil`.
+    /// Parses how many disks must hold a task: 1 or more, or `majority` (`nil`).
     package static func ack(_ text: String) throws(InvalidInput) -> UInt32? {
         if text == "majority" { return nil }
         guard let count = UInt32(text), count >= 1 else {
@@ -94,7 +94,7 @@ package enum Quantities {
         return count
     }
 
-    /// A policy as people write it.
+    /// Formats a restart policy.
     package static func text(_ policy: RestartPolicy) -> String {
         switch policy {
         case .never: "never"

@@ -16,7 +16,7 @@ extension StringProtocol {
         return parts.count == 2 ? (parts[0], parts[1]) : nil
     }
 
-    /// Whether it is `KEY=VALUE`: a `=` follows the first scalar.
+    /// Whether the text is `KEY=VALUE` with a nonempty key.
     package var isAssignment: Bool { unicodeScalars.dropFirst().contains("=") }
 
     /// Whether it starts with `/`.

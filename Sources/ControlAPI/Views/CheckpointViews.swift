@@ -10,13 +10,13 @@ package struct CheckpointView: Codable, Hashable, Sendable {
     package var final: Bool
     /// The checkpoint's age; only in single-task replies.
     package var ageSeconds: Double?
-    /// The name for `cp` and `retry`; absent before 0.4.0, like the fields below.
+    /// The name that `cp` and `retry` take; this and later fields are absent before 0.4.0.
     package var name: String?
     /// All checkpoint folders; `.` stands for the changes in all of `/work`.
     package var folders: [String]?
-    /// The fencing token of the attempt that took it; for a retry, maybe the original task's.
+    /// The fencing token of the attempt that saved it, which may be a retried task's.
     package var token: String?
-    /// Why the checkpoint is set aside, if so: `interrupted` or `unfetched`.
+    /// Why attempts do not resume from it, if so: `interrupted` or `unfetched`.
     package var cause: String?
     /// `cause`, human-readable.
     package var message: String?
@@ -35,7 +35,7 @@ package struct CheckpointView: Codable, Hashable, Sendable {
     }
 }
 
-/// Why a task's latest checkpoint was not stored, or what is amiss with one that was.
+/// Why a task's latest checkpoint was not stored, or a problem with a stored one.
 package struct CheckpointWarningView: Codable, Hashable, Sendable {
     /// A stable code: a `CheckpointFailure.Cause` or a `CheckpointRemark.Cause`.
     package var cause: String

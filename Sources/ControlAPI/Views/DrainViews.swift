@@ -80,13 +80,14 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     package var secondsLeft: Double?
     /// How many tasks run on the node.
     package var running = 0
-    /// IDs of some tasks that the deadline spares: they cannot rerun, or are `unsaved`.
+    /// Some tasks that run on past the deadline: they cannot rerun, or are `unsaved`.
     package var unmovable: [String] = []
     /// The unmovable tasks whose checkpoints would be lost, if any.
     package var unsaved: [Unsaved]?
     /// Whether checkpointing the `unsaved` tasks has been failing for too long.
     package var stalled: Bool?
-    /// `tasks`, `results`, `quorum`, `files`, `task_table`, `leadership` or `gossip`, while draining.
+    /// What the drain waits for: `tasks`, `results`, `quorum`, `files`, `task_table`, `leadership`
+    /// or `gossip`.
     package var waitingFor: String?
     /// The consequences of switching the node off.
     package var warnings: [String] = []

@@ -1,6 +1,6 @@
 /// The body of `POST /v1/nodes/{id}/evict`.
 package struct EvictRequest: Codable, Hashable, Sendable {
-    /// Whether to also evict the nodes it sponsored, transitively.
+    /// Whether to also evict the nodes that this node sponsored, transitively.
     package var cascade: Bool
 
     /// Makes a request.

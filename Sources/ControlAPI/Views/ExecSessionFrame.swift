@@ -84,7 +84,7 @@ package struct ExecSessionFrame: Codable, Hashable, Sendable {
     package var stream: String?
     /// Output, in base 64.
     package var data: Data?
-    /// The program's exit code, or 125…127 when it could not be started; in the last frame alone.
+    /// The exit code, or 125…127 if the program did not start; only in the last frame.
     package var exitCode: Int32?
     /// Why the program did not start or the session broke; only in the last frame.
     package var failure: String?

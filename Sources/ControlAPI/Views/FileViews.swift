@@ -24,7 +24,7 @@ package struct TreeView: Codable, Hashable, Sendable {
 
 /// What an attempt has left in the blob store.
 package struct OutputsView: Codable, Hashable, Sendable {
-    /// The files that were kept of `/work`; absent when there were none.
+    /// The output files from `/work`, if any.
     package var files: TreeView?
     /// The whole log; absent when it is empty or was not stored.
     package var log: TreeView?
@@ -34,10 +34,10 @@ package struct OutputsView: Codable, Hashable, Sendable {
     package var lost: Bool?
     /// Warnings about files overwritten within a chunk, or name clashes among inputs.
     package var notices: [String]?
-    /// Empty marker files: under `deleted` for each deleted input, and under `unchanged` for each
-    /// unmodified entry of `files`.
+    /// A tree of empty marker files: `deleted` has one for each deleted input, and `unchanged` one
+    /// for each unmodified entry of `files`.
     package var marks: TreeView?
-    /// What made the results differ from those of a local run; one for each cause.
+    /// Why the results differ from a local run's; one remark per cause.
     package var remarks: [RemarkView]?
     /// The files left on the attempt's node, outside the blob store.
     package var kept: KeptFilesView?
@@ -87,11 +87,11 @@ package struct KeptFilesView: Codable, Hashable, Sendable {
     }
 }
 
-/// Something that a person should know about a task's results.
+/// A warning about a task's results.
 package struct RemarkView: Codable, Hashable, Sendable {
     /// The raw value of an `OutputRemark.Cause`.
     package var cause: String
-    /// What happened and what to do; for an array, prefixed with the members.
+    /// What happened and what to do; for an array, starts with the affected members.
     package var message: String
 
     /// Makes a view.

@@ -16,7 +16,7 @@ package struct HealthView: Codable, Hashable, Sendable {
     package var alive = 0
     /// How many live nodes accept tasks.
     package var accepting = 0
-    /// How many accepting nodes do not report their state; absent from an older node.
+    /// How many accepting nodes are too old to report faults; absent from older nodes.
     package var unconfirmed: Int?
     /// How many nodes vote in the lock.
     package var voters = 0
@@ -47,7 +47,7 @@ package struct HealthView: Codable, Hashable, Sendable {
     }
 }
 
-/// One thing that is wrong with a cluster, or worth knowing.
+/// A problem or a note in the health report.
 package struct HealthFindingView: Codable, Hashable, Sendable {
     /// `failure` or `note`.
     package var severity: String
@@ -59,7 +59,7 @@ package struct HealthFindingView: Codable, Hashable, Sendable {
     package var remedy: String?
     /// The affected nodes' names.
     package var nodes: [String]
-    /// The daemon's option in which nodes differ, without its dashes.
+    /// The daemon option on which nodes disagree, if any, without its dashes.
     package var option: String?
     /// The IDs of the tasks whose results are lost, or have one copy.
     package var tasks: [String]?

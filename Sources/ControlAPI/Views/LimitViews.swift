@@ -18,7 +18,7 @@ package struct LimitAmounts: KnownFields, Hashable {
     private static let countMax: UInt64 = 1_000_000_000
     /// The largest limit of cores.
     private static let coresMax = 1_000_000.0
-    /// The least memory a task can request; a smaller limit must be missing its unit.
+    /// The smallest memory limit; a lower value probably lacks its unit.
     private static let memoryBytesMin: UInt64 = 4 << 20
 
     /// Converts from raw amounts, where CPUs are in millicores.

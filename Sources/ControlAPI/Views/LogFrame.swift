@@ -18,7 +18,7 @@ package struct LogFrame: Codable, Hashable, Sendable {
     package var hasGap: Bool?
     /// Whether the following output is from a later attempt.
     package var isNewAttempt: Bool?
-    /// Whether all that `until`, `tail` or `attempt` asked for was sent; in the last frame alone.
+    /// Whether the output selected by `until`, `tail` or `attempt` is complete; last frame only.
     package var isPast: Bool?
     /// The index of the member that the frame is about, in the log of an array.
     package var member: UInt32?

@@ -1,6 +1,6 @@
 /// The status of a task's results: its outputs, and its last checkpoint unless it completed.
 package struct ResultsView: Codable, Hashable, Sendable {
-    /// The first of these that any result has: unfetched, removed, outdated, discarded, fetched.
+    /// The most urgent state of any result: unfetched, removed, outdated, discarded, then fetched.
     package var state: ResultState
     /// All results; each chunk and each rank has its own.
     package var total: Amount
@@ -10,11 +10,11 @@ package struct ResultsView: Codable, Hashable, Sendable {
     package var removal: Removal?
     /// Files kept on a node, outside the blob store, in place of stored outputs.
     package var kept: KeptFilesView?
-    /// The partial files that nodes keep of other attempts.
+    /// The partial outputs of other attempts, which remain on their nodes.
     package var earlier: [KeptFilesView]?
     /// The nodes that have not yet reported which files the task left on them.
     package var unreported: [String]?
-    /// The number of an earlier attempt that completed although the task did not; its files are the result.
+    /// The earlier attempt whose files are the result, if it completed but the task did not.
     package var completeAttempt: Int?
 
     enum CodingKeys: String, CodingKey {
@@ -73,7 +73,7 @@ package struct ResultsView: Codable, Hashable, Sendable {
 
 /// The body of `POST /v1/tasks/{id}/fetched`.
 package struct FetchedRequest: Codable, Hashable, Sendable {
-    /// The digests of the outputs and checkpoints that are whole on the caller's disk.
+    /// The digests of the outputs and checkpoints that the caller has fully downloaded.
     package var trees: [String]
     /// For an array, the chunks that produced `trees`.
     package var chunks: [Int]?

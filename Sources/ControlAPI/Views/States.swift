@@ -29,7 +29,7 @@ extension OpenEnum {
 /// The state of a task, or of one of its attempts, members, ranks or scheduled runs.
 package enum RunState: OpenEnum {
     case queued, claimed, running, complete, failed, canceled, lost
-    /// States that tasks lack: `starting` is for attempts, `skipped` for runs, others for ranks.
+    /// Not task states: attempts use `starting`, scheduled runs `skipped`, ranks the rest.
     case starting, skipped, waiting, ready, stopped
     case unknown(String)
 

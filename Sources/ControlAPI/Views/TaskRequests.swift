@@ -6,7 +6,7 @@ package struct RetryRequest: Codable, Hashable, Sendable {
     package var ack: String?
     /// Whether to ignore the original task's checkpoints.
     package var fresh: Bool?
-    /// The name of the checkpoint or set-aside folder to start from, in place of the newest.
+    /// The name of the checkpoint to start from, instead of the newest.
     package var from: String?
 
     /// Makes a request.
@@ -24,7 +24,7 @@ package struct CancelRequest: Codable, Hashable, Sendable {
     package var names: [String]?
     /// Matches tasks with all these labels: `KEY=VALUE`, or `KEY` for any value.
     package var labels: [String]?
-    /// Only this submitter's tasks; for the role `user`, always its own.
+    /// Matches this submitter's tasks; the role `user` can match only its own.
     package var submitter: String?
 
     /// The most names, and the most labels, in one request; each is compared with every open task.

@@ -85,7 +85,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var checkpointWarning: CheckpointWarningView?
     /// The checkpoint before the newest; absent from lists.
     package var previousCheckpoint: CheckpointView?
-    /// Checkpoints not resumed from automatically, newest first; absent from lists.
+    /// Checkpoints that restarts do not use automatically, newest first; absent from lists.
     ///
     /// From version 0.4.0 on, every task with checkpoints has this list.
     package var setAside: [CheckpointView]?
@@ -259,7 +259,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
     }
 }
 
-/// A member as the API shows it.
+/// A node as the API shows it.
 package struct NodeView: Codable, Hashable, Sendable {
     /// The node's ID.
     package var id: String

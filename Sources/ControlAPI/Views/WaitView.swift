@@ -8,7 +8,7 @@ package struct WaitView: Codable, Hashable, Sendable {
     package var remedy: String?
     /// How long the wait still lasts, where that is known.
     package var secondsLeft: Int?
-    /// When timeouts will have freed the room kept for the task.
+    /// When the task will start at the latest, given the timeouts of the tasks in its way.
     package var latestStart: String?
 
     enum CodingKeys: String, CodingKey {

@@ -10,7 +10,6 @@ import ServiceLifecycle
 struct APIServer: Sendable {
     private let controllers: APIControllers
     private let tokens: APITokenService
-    /// Records who did what.
     private let auditLog: AuditLog
 
     /// The most concurrent connections per socket; further ones wait.
@@ -61,7 +60,7 @@ struct APIServer: Sendable {
         }
     }
 
-    /// The HTTP handler for connections on a socket that the caller opened.
+    /// The HTTP handler for a socket that was opened elsewhere, not by `run`.
     func channel(for listener: APIListener, logger: Logger) -> HTTP1Channel {
         let responder = router(for: listener).buildResponder()
         return HTTP1Channel(

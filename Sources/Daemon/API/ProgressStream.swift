@@ -10,7 +10,7 @@ struct ProgressStream<Frame: Encodable & Sendable>: Sendable {
     /// Does the work, which may report frames of its own, and returns the last frame.
     let work: @Sendable (_ report: @escaping @Sendable (Frame) -> Void) async -> Frame
 
-    /// How many frames wait for a slow reader; the oldest are dropped, so never the last one.
+    /// The most frames buffered for a slow reader; the oldest are dropped first.
     private static var framesMax: Int { 64 }
 
     var response: Response { Response { try await send($0) } }

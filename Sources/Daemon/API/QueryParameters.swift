@@ -34,7 +34,7 @@ extension Parameters {
         try choice(name, "true", or: "false") ?? false
     }
 
-    /// Which of two words a parameter is: `true` for the first.
+    /// Parses a parameter that must be `first` (`true`) or `second` (`false`).
     func choice(_ name: String, _ first: String, or second: String) throws(InvalidInput) -> Bool? {
         guard let text: String = get(name) else { return nil }
         guard text == first || text == second else {

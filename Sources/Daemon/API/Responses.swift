@@ -29,7 +29,7 @@ extension ByteBuffer {
 
 extension Response {
     typealias Status = HTTPResponse.Status
-    /// Sends a piece of a reply, and returns once the client has room for more.
+    /// Sends part of a reply, with backpressure.
     typealias Write = (ByteBuffer) async throws -> Void
 
     /// The answer to a request that has nothing to report.
@@ -57,6 +57,6 @@ extension Response {
 }
 
 extension Request {
-    /// Whether the client asks for one JSON object a line.
+    /// Whether the client accepts JSON lines.
     var acceptsFrames: Bool { headers[.accept]?.contains(APIPaths.frames) == true }
 }

@@ -48,7 +48,7 @@ extension TaskView {
         headTask = task.spec.submittingTask?.description
         schedule = task.spec.owningSchedule?.description
         if !task.ranks.isEmpty { ranks = task.ranks.map(RankView.init) }
-        // An abandoned claim repeats the previous attempt's number.
+        // A lost claim with the previous attempt's number was abandoned before it ran.
         for (index, claim) in task.attempts.enumerated()
         where claim.phase == .lost && claim.started == nil {
             let before = index == 0 ? 0 : task.attempts[index - 1].number

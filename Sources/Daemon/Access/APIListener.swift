@@ -35,7 +35,7 @@ enum APIListener: Sendable {
             return try await socket.caller()
         case .socket:
             let peer = try await context.peer()
-            // A rootless daemon's own user is UID 0 here; any other peer must be the host's root.
+            // Undo the rootless UID mapping: 0 is the daemon's user, any other the host's root.
             let user = RootlessUser.current.map { peer.user == 0 ? $0.hostUser : 0 } ?? peer.user
             return Caller(name: try await UserDatabase.name(ofUser: user), role: .admin)
         }

@@ -110,7 +110,7 @@ final class APITokenService: Sendable {
         let verdict: APITokenStore.Verdict? = state.withLock { state in
             guard state.limiter.admits(source, at: now) else { return nil }
             let verdict = state.store.check(String(words[1]), at: NodeDriver.wallTime)
-            // Expired or revoked tokens are not guesses, so they do not count.
+            // Count only unknown tokens as guesses, not expired or revoked ones.
             if verdict == .unknown { state.limiter.note(source, at: now) }
             return verdict
         }

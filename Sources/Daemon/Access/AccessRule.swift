@@ -2,7 +2,7 @@ import ControlAPI
 
 /// The resource that a route's `{id}` names, and its owner.
 struct Owned: Sendable {
-    /// The full ID for the handler; an abbreviation could later match something else.
+    /// The full ID, for the handler: a short one could match another resource later.
     let id: String
     /// The name in errors, such as `task 0193…`.
     let description: String
@@ -15,7 +15,7 @@ struct AccessRule: Sendable {
 
     /// The roles that may use the route on anything; `nil` when it needs no token.
     let roles: [APIRole]?
-    /// Finds the owner of `{id}`, who may use the route with the role `user` too.
+    /// Finds the owner of `{id}`; the role `user` may use the route on what it owns.
     var ownerLookup: OwnerLookup?
     /// The extra restriction on requests from a task's socket.
     var forTasks = TaskRule.open
@@ -35,7 +35,7 @@ struct AccessRule: Sendable {
     }
 
     static let anyone = AccessRule(roles: nil)
-    /// For reading the queue and cluster state.
+    /// The rule for reading the queue and cluster state.
     ///
     /// The handler hides the details of others' tasks from users.
     static let everyRole = AccessRule(roles: APIRole.allCases)
@@ -47,7 +47,7 @@ struct AccessRule: Sendable {
     static let admin = AccessRule(roles: [.admin])
     static let nodeAdmin = AccessRule(roles: [.admin], admitsNodeAdmins: true)
 
-    /// For image names; the handler limits a user to its own.
+    /// The rule for image names; the handler lets users change only their own.
     static let adminOrUser = AccessRule(roles: [.user, .admin])
 
     static let readOwnTask = AccessRule(roles: read.roles, ownerLookup: changeOwnTask.ownerLookup)
@@ -58,7 +58,7 @@ struct AccessRule: Sendable {
     /// For session input; the task's node checks that the session belongs to the task in `{id}`.
     static let ownSession = submit { try await $0.exec.owned($1.id) }
 
-    /// The roles `submit` and `admin`, and the user who owns what `lookup` finds.
+    /// Allows the roles `submit` and `admin`, and the owner that `lookup` finds.
     private static func submit(orOwner lookup: @escaping OwnerLookup) -> AccessRule {
         AccessRule(roles: [.submit, .admin], ownerLookup: lookup)
     }

@@ -3,14 +3,14 @@ import HTTPTypes
 import Hummingbird
 import Model
 
-/// Keeps other web sites from using the API through a browser, and users' data from running in one.
+/// Blocks cross-site API requests, and keeps browsers from executing users' data.
 enum BrowserGuard {
     private static let fetchSite = HTTPField.Name("sec-fetch-site")
 
-    /// What every response gets unless its route has set the header.
+    /// Security headers for every response, unless its route sets them.
     ///
-    /// A browser that opens a log or a file neither takes it for HTML nor runs anything in it, and no
-    /// other site can embed a response. There is no CORS header, so none can read one.
+    /// They stop browsers from treating a log or file as HTML or script, and other sites from
+    /// embedding a response. No CORS header is sent, so other sites cannot read one.
     private static let protectiveHeaders: [HTTPField] = [
         ("content-security-policy", "default-src 'none'; sandbox; frame-ancestors 'none'"),
         ("x-content-type-options", "nosniff"), ("referrer-policy", "no-referrer"),
@@ -35,7 +35,7 @@ enum BrowserGuard {
         let site = fetchSite.flatMap { head.headerFields[$0] }
         guard origin != nil || site != nil else { return true }
         guard isLoopback(host), origin == nil || origin == "http://\(host)" else { return false }
-        // A link on another site may lead to the page.
+        // Allow links from other sites to the dashboard.
         return site == nil || site == "same-origin" || site == "none"
             || head.method == .get && head.path == APIPaths.dashboard
     }

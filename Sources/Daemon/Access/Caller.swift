@@ -23,9 +23,9 @@ struct Caller: Sendable {
     /// Whether the caller is limited to what it owns.
     var isRestricted: Bool { role == .user }
 
-    /// Whether the caller is this submitter; older nodes' tasks have no owner.
+    /// Whether the caller is `submitter`, which is `nil` for older nodes' tasks.
     func owns(_ submitter: String?) -> Bool {
-        // Not `==`, which equates differently spelled Unicode.
+        // Compare bytes: `==` treats equivalent Unicode as equal.
         submitter?.utf8.elementsEqual(name.utf8) == true
     }
 

@@ -11,7 +11,6 @@ struct ConnectionShares: Sendable {
     /// How many connections one source may begin in a second; each costs a handshake.
     static let ofOnePerSecondMax = 100
 
-    /// Starts with no connections.
     init(at now: Instant) {
         rates = SourceLimiter(at: now, packetsPerSecondMax: ConnectionShares.ofOnePerSecondMax)
     }

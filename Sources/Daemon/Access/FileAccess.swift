@@ -12,7 +12,7 @@ struct FileAccess: Sendable {
         (self.driver, self.trees) = (driver, trees)
     }
 
-    /// Notes that the caller has sent this content, or was given it.
+    /// Lets the caller use content that it has uploaded or received.
     func grant(_ kind: UserFiles.Kind, _ digest: BlobDigest, to caller: Caller) {
         if caller.isRestricted { userFiles.add(kind, digest, for: caller.name) }
     }
@@ -21,7 +21,7 @@ struct FileAccess: Sendable {
         !caller.isRestricted || userFiles.has(.blob, blob, for: caller.name)
     }
 
-    /// Refuses a user unless the tree is its upload or snapshot, or one of its tasks names it.
+    /// Refuses a user a tree that is not its upload, its snapshot or part of its tasks.
     ///
     /// The refusal does not say whether the tree exists.
     func authorize(tree: BlobDigest, for caller: Caller) async throws {

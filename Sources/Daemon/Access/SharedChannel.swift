@@ -60,7 +60,7 @@ struct SharedChannel<Base: ServerChildChannel>: ServerChildChannel {
 
     func setup(channel: any NIOCore.Channel, logger: Logger) -> EventLoopFuture<Base.Value> {
         let ready = base.setup(channel: channel, logger: logger)
-        // Code that waits for the connection finds it closed, which is not a server error.
+        // Close after setup, so that the server sees a normal close, not an error.
         return limit.admit(channel) ? ready : ready.always { _ in channel.close(promise: nil) }
     }
 

@@ -17,8 +17,8 @@ struct SubmissionRules: Sendable {
 
     /// Converts a new task or schedule, applying this node's default network and partition policy.
     ///
-    /// If a member is too old for a default, the result has a notice instead: an upgrade must not
-    /// stop all work. A resent request, with the `id` of a stored task, keeps that task's policy.
+    /// A default that some node is too old for is skipped with a notice, so that upgrades do not
+    /// stop work. A resent request keeps the policy of the stored task with this `id`.
     func spec(of view: SpecView, id: String?) async throws -> (spec: TaskSpec, notices: [String]) {
         let requested = try view.spec()
         return try await driver.read { node in
@@ -98,7 +98,7 @@ struct SubmissionRules: Sendable {
         try await authorizeInputs(of: spec, for: caller)
         if let task = caller.task {
             try task.confine(&spec)
-            // An admin's task has no account to pass on.
+            // A child of an admin's task inherits no account, so assign none.
             if spec.usesHostFiles, spec.account == nil { return }
         }
         if spec.usesHostFiles {
@@ -108,10 +108,10 @@ struct SubmissionRules: Sendable {
         }
     }
 
-    /// The Unix account of a user's task on the host network, as node services see it.
+    /// The Unix account that a user's task runs as on the host network.
     private func networkUser(_ caller: Caller) async throws -> UnixAccount? {
         if let parent = caller.task?.spec, parent.hasTrustedSubmitter, parent.account == nil {
-            // An admin's host-network task passes its rights to its children.
+            // An admin's host-network task passes its rights to the tasks that it submits.
             if parent.options.network == .host { return nil }
             // Rootless nodes cannot switch accounts, and have no root rights to leak.
             if try await driver.read({ $0.isHostNetworkRootless }) { return nil }
@@ -120,7 +120,7 @@ struct SubmissionRules: Sendable {
         return UnixAccount(user: own.user, group: own.group)
     }
 
-    /// Refuses a task exec access to one it could not have submitted; `id` is a full ID.
+    /// Refuses a task's exec into a more privileged task; `id` is a full ID.
     func authorize(entering id: String, by caller: Caller) async throws {
         guard let task = caller.task else { return }
         let target = try await finder.resolve(MemberID(id)?.array ?? id)
@@ -144,10 +144,10 @@ struct SubmissionRules: Sendable {
         return id
     }
 
-    /// Refuses a user an ID that another submitter's task has, or that a node may derive later.
+    /// Rejects a user's chosen ID if it is another submitter's, or one a node may generate.
     func authorize(newID id: TaskID, by caller: Caller) async throws {
         guard caller.isRestricted else { return }
-        // Chunks of arrays and runs of schedules have predictable IDs of version 8.
+        // Require UUIDv7: nodes give chunks and scheduled runs predictable version 8 IDs.
         guard id.value.high >> 12 & 0xF == 7 else {
             throw InvalidInput("id: expected a version 7 UUID, got \(id)")
         }
@@ -164,10 +164,10 @@ struct SubmissionRules: Sendable {
         }
     }
 
-    /// Whether a task mounts a node's files while any member shares a folder.
+    /// Whether a task mounts any host path while some node has a shared folder.
     ///
-    /// The mount path proves nothing: the task's node resolves it later, through symlinks that an
-    /// earlier task may have made.
+    /// Checking the path is not enough: an earlier task may have made it a symlink, which the
+    /// task's node resolves later.
     private func mayReachSharedFolder(_ spec: TaskSpec) async throws -> Bool {
         guard spec.usesHostFiles else { return false }
         let labels = try await driver.read { $0.nodes(at: NodeDriver.now).flatMap(\.labels) }
@@ -207,7 +207,7 @@ struct SubmissionRules: Sendable {
 }
 
 extension Caller {
-    /// The peer of the socket, or the Unix user after whom the token is named.
+    /// The account of the socket's peer, or of the Unix user with the token's name.
     fileprivate func unixAccount() async throws -> UnixAccount? {
         if let peer { peer } else { try await UserDatabase.account(named: name) }
     }

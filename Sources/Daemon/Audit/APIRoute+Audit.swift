@@ -3,7 +3,7 @@ import HTTPTypes
 
 /// A route's audit properties, derived from its method and path so that new routes are covered.
 extension APIRoute {
-    /// Frequent steps of transfers and exec sessions; only their parent operation is logged.
+    /// Routes too frequent to log: the steps of a transfer or exec session, which is logged once.
     static let unauditedPaths: Set<String> = [
         APIPaths.missingBlobs, APIPaths.readBlobs, APIPaths.blobs, APIPaths.blobs + "/{id}",
         APIPaths.trees,

@@ -79,7 +79,7 @@ final class AuditEntry: Sendable {
         }
     }
 
-    /// Marks work that continues after the response has begun; `recording` then logs its end.
+    /// Marks the request as only started; a later `recording` logs its end.
     func continues() { facts.withLock { $0.continues = true } }
 
     private var taskFragment: String? {
@@ -116,7 +116,7 @@ final class AuditEntry: Sendable {
             defer { facts.continues = false }
             return facts
         }
-        // On failure the ID may be a token's secret, passed by mistake to revoke it.
+        // Hide a token ID on failure: the user may have passed the secret instead.
         let showsID = !id.isEmpty && (error == nil || !route.path.contains("tokens/"))
         let (result, code) =
             error.map(AuditEntry.result) ?? (facts.continues ? "started" : "ok", nil)

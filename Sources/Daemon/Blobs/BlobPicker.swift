@@ -1,15 +1,15 @@
 import FileTrees
 import Model
 
-/// Decides which blobs of a tree come from its holder, and which from neighbours that fetch it too.
+/// Decides which blobs to request from a tree's holder, and which from peers also fetching it.
 ///
-/// The holder is asked for blobs that no neighbour has or is receiving. It is asked for others only
-/// while the neighbours are much slower than it is, so they cannot stall a fetch for long.
+/// The holder supplies blobs that none of these neighbours has or is receiving. It supplies the
+/// others too if the neighbours are much slower, so that they cannot stall a fetch.
 struct BlobPicker {
     private struct Neighbour {
         var isWhole = false
         var keys: Set<UInt64> = []
-        /// Blobs requested from this neighbour but not yet received; `since` is its last progress.
+        /// Blobs requested from this neighbour but not yet received.
         var owed: [BlobDigest] = []
         var since: Instant
     }

@@ -51,7 +51,7 @@ final class BlobService: Sendable {
         while await !observe(report) {
             guard (try? await Task.sleep(for: BlobService.retryInterval)) != nil else { return }
         }
-        // Report folders after the inventory, which tells the core that they are stored.
+        // Report kept folders after the inventory, from which the core learns what is stored.
         runner?.keptWork.observe { report(.blobs(.folderKept($0))) }
         while (try? await Task.sleep(for: BlobService.sweepInterval)) != nil {
             await store.sweep()

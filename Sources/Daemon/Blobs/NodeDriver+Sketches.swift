@@ -3,7 +3,7 @@ import Model
 import Runner
 
 extension NodeDriver {
-    /// Sketches a new task's large trees, reading a manifest only if no task uses the tree.
+    /// Sketches a new task's large trees, reusing other tasks' sketches where possible.
     func sketches(for spec: TaskSpec) async throws -> [TreeSketch] {
         var sketches: [TreeSketch] = []
         for tree in spec.uploads where tree.sizeBytes >= TreeSketch.sizeBytesMin {

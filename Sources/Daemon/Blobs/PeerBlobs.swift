@@ -130,7 +130,7 @@ final class PeerBlobs: Sendable {
         return piece
     }
 
-    /// Asks the peer to check a blob; otherwise it would go on counting as a holder.
+    /// Asks the peer to verify a blob, so that a corrupt copy stops counting.
     private func reportDamage(of blob: BlobDigest, to peer: BlobPeer) async {
         try? await client.withConnection(to: peer.address, of: peer.node) { connection in
             try await connection.send([BlobRequest(.verify, blob, of: root, kind: kind)])

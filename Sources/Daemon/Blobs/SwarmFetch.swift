@@ -20,10 +20,10 @@ final class SwarmFetch: Sendable {
     private let picker = Mutex(BlobPicker())
     /// One task per neighbour; unstructured, so the fetch never waits to connect to a dead machine.
     private let neighbours = Mutex<[NodeID: Task<Void, Never>]>([:])
-    /// The cursor into the holder's `TreeNews`; `nil` if the holder is too old to provide it.
+    /// How far the holder's `TreeNews` has been read; `nil` if its version has none.
     private let cursor = Mutex<UInt32?>(0)
 
-    /// The target duration of one batch request: long next to a round trip, short next to a fetch.
+    /// The target duration of a batch: far above a round trip, far below a whole fetch.
     private static let turnTime: Duration = .milliseconds(500)
     /// The range of the exponential backoff for polling a source that has nothing to send.
     private static let pauses = Duration.milliseconds(10)...Duration.milliseconds(160)
@@ -38,7 +38,7 @@ final class SwarmFetch: Sendable {
         try await meetNeighbours()
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await self.followHolder() }
-            // Without neighbours, use a second connection to the holder to avoid idle time.
+            // Until neighbours appear, use a second connection to keep the holder busy.
             group.addTask { [self] in
                 var count = 1
                 while !picker.withLock({ $0.hasNeighbours }), try await takeFromHolder(&count) {}

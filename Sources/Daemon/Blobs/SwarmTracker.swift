@@ -2,7 +2,7 @@ import FileTrees
 import Model
 import Synchronization
 
-/// Tracks which nodes recently fetched each large tree, and which blobs moved, for `TreeNews`.
+/// Tracks the nodes and blobs of each large tree's recent transfers, for `TreeNews`.
 ///
 /// These are only hints: lost or stale entries just slow a fetch down.
 final class SwarmTracker: Sendable {
@@ -19,7 +19,7 @@ final class SwarmTracker: Sendable {
 
     private static let treesMax = 64
     private static let fetchersMax = 1_024
-    /// The offsets of a node's neighbours in `fetchers`; large ones cut hops in a big cluster.
+    /// Which `fetchers` are a node's neighbours, by distance; far ones spread blobs faster.
     private static let distances = [1, 2, 3, 8, 32, 128]
 
     func knows(_ tree: BlobDigest) -> Bool { swarms.withLock { $0[tree] != nil } }
@@ -50,7 +50,7 @@ final class SwarmTracker: Sendable {
             let own = fetchers.firstIndex(of: peer) ?? 0
             let places = Self.distances.flatMap { [own - $0, own + $0] }.filter(
                 fetchers.indices.contains)
-            // A new fetcher needs only the latest blobs' keys; those may still be in transit.
+            // A new fetcher needs only the last blobs sent, which may still be in transit.
             let count = isWhole && cursor == 0 ? fetchers.count - 1 : Int(swarm.end &- cursor)
             return TreeNews(
                 isWhole: isWhole, neighbours: places.map { fetchers[$0] },

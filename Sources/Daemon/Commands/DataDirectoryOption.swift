@@ -23,7 +23,7 @@ struct DataDirectoryOption: ParsableArguments {
     /// The API of the daemon that runs in this directory.
     var api: LocalAPI { LocalAPI(dataDirectory: Self.path(dataDir) { $0.runningDirectory() }) }
 
-    /// The data directory's absolute path; `ofService` picks the default for root.
+    /// The data directory's absolute path; for root, `ofService` supplies the default.
     static func path(
         _ wanted: String?, ofService: (ServiceFile) -> String = \.dataDirectory
     ) -> String {

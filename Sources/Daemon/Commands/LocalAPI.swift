@@ -130,7 +130,7 @@ struct LocalAPI {
         HTTPResponseStatus, Data
     ) {
         var configuration = HTTPClient.Configuration()
-        // Report a missing daemon at once, with the cause.
+        // Do not retry, so that a missing daemon is reported at once.
         configuration.connectionPool.retryConnectionEstablishment = false
         return try await HTTPClient.withHTTPClient(configuration: configuration) { client in
             // No deadline: `leave` waits for tasks to stop, and `rotate-key` for a quorum.

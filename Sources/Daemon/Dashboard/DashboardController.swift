@@ -5,7 +5,7 @@ import Model
 
 /// The routes that the dashboard and `client top` poll.
 ///
-/// Their replies hold nothing that `shown(to:)` hides, so all callers share them.
+/// Their replies hold nothing private, so all callers share them.
 struct DashboardController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder

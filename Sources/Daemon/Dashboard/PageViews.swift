@@ -11,7 +11,7 @@ struct TimelineView: Encodable {
         let task: String
         let name: String
         let submitter: String?
-        /// The chunk's number, its first member's index, and how many members it has.
+        /// The chunk's number, if this is a chunk.
         let chunk: Int?
         let member: UInt32?
         let members: Int?

@@ -12,7 +12,7 @@ final class SharedResults<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     /// A result is cached for four times as long as it took to compute, up to this limit.
     private static var lifetimeMax: Duration { .seconds(10) }
 
-    /// `lifetimeMin` counts from the request; the default lets 1 s polls see fresh data.
+    /// Caches for at least `lifetimeMin` from the request; the default suits 1 s polling.
     init(lifetimeMin: Duration = .milliseconds(900)) {
         self.lifetimeMin = lifetimeMin
     }

@@ -16,7 +16,7 @@ final class ChangeFeed: @unchecked Sendable {
     private var followers: [UInt64: AsyncStream<Void>.Continuation] = [:]
     /// How many more keep-alive intervals the buffer keeps changes while no stream is open.
     private var lingerCount = 0
-    /// Arrays whose change was published within `arrayInterval`, and any deferred update.
+    /// The arrays announced within the last `arrayInterval`, each with any delayed update.
     private var paced: [TaskID: (() -> Void)?] = [:]
     private var lastNumber: UInt64 = 0
 
@@ -24,9 +24,9 @@ final class ChangeFeed: @unchecked Sendable {
     private static let arrayInterval: TimeAmount = .milliseconds(200)
     /// The maximum number of open event streams.
     static let followersMax = 1_024
-    /// How many keep-alive intervals (5 minutes) resuming works after the last stream has closed.
+    /// How long a closed event stream can be resumed, in keep-alive intervals (5 minutes).
     ///
-    /// After that, changes are not recorded, so a node without streams pays nothing for them.
+    /// After that, a node without streams stops recording changes, to save work.
     static let lingerCountMax = 30
 
     init(loop: any EventLoop) {
@@ -58,7 +58,7 @@ final class ChangeFeed: @unchecked Sendable {
         return promise.futureResult
     }
 
-    /// Returns a stream that has an element after each change, until the node stops.
+    /// Returns a stream that yields after each change, until the node stops.
     ///
     /// - Throws: `Refusal` when there are too many followers.
     func addFollower() throws -> AsyncStream<Void> {

@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 
 extension NodeDriver {
-    /// The most polls for GPU readings per 100 peers, which take a second to query.
+    /// The most polls for GPU readings, per 100 peers: querying 100 takes a second.
     private static let gpuLooksMax = 20
     private static let gpuLookInterval: Duration = .milliseconds(50)
 

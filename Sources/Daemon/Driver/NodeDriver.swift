@@ -37,7 +37,7 @@ final class NodeDriver: @unchecked Sendable {
     private var outsideLoad = 0.0
     private var ports = FreePorts()
     private let changes: ChangeFeed
-    /// The task whose rank just changed, to suppress the task's own event that follows.
+    /// The task whose rank just changed; its next event is a duplicate and is dropped.
     private var rankOwner: TaskID?
     private var journal: NodeJournal
     private let backgroundLog = BackgroundLog()
@@ -205,7 +205,7 @@ final class NodeDriver: @unchecked Sendable {
             replies[id] = promise
             if case .leave = request { endDaemon(after: promise.futureResult) }
             handle(.request(id, request))
-            // A schedule request may wait for the next clock reading, so send one now.
+            // The core may need the time to answer a schedule request, so send it now.
             if case .schedule = request { handle(.wallClock(NodeDriver.wallTime)) }
             return promise.futureResult
         }.get()
@@ -226,7 +226,6 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
-    /// Reads something from the node.
     func read<Value: Sendable>(_ body: @escaping @Sendable (Node) -> Value) async throws -> Value {
         try await loop.submit { [self] in
             guard let node else { throw CancellationError() }
@@ -392,7 +391,7 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Watching
 
-    /// Reruns `look` after each change of a task it awaits, until it awaits none or times out.
+    /// Calls `look` whenever a task in its `awaited` changes, until that is empty or time is up.
     ///
     /// - Throws: `CancellationError` if the node has not started or has stopped.
     func watch<Value: Sendable>(

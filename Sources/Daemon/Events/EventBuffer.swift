@@ -7,7 +7,6 @@ import Model
 /// A stream is only a position in it, so a slow reader costs no memory, and a new connection can
 /// resume where an earlier one ended.
 struct EventBuffer {
-    /// What a stream reports.
     enum Content: Sendable {
         case task(TaskStatus)
         case member(NodeStatus)
@@ -62,7 +61,7 @@ struct EventBuffer {
     /// The ID of the event with this number.
     func id(_ number: UInt64) -> String { "\(runPrefix)\(number)" }
 
-    /// Where a stream resumes after an ID; with a gap, if the ID is not from this buffer.
+    /// The position after an event ID, with a gap if the ID is not from this buffer.
     func position(after id: String) -> (position: UInt64, gap: EventGap?) {
         guard id.utf8.starts(with: runPrefix.utf8) else {
             if id.utf8.starts(with: nodePrefix.utf8) { return (newest, .restart) }

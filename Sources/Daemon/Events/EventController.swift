@@ -4,12 +4,12 @@ import HTTPTypes
 import Hummingbird
 import Model
 
-/// Changes as server-sent events: of the whole cluster, or of one task to its end.
+/// Streams the cluster's or one task's changes as server-sent events.
 struct EventController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// How often an array member's stream polls the log of a chunk shared with other members.
+    /// How often a member's event stream polls the log of its multi-member chunk.
     private static let memberPollInterval: Duration = .seconds(2)
     private static let keepAlive = ByteBuffer(string: ": \n\n")
 
@@ -40,7 +40,7 @@ struct EventController: Sendable {
             }
         case .member(let member):
             return Self.eventStream { write in
-                // A member's changes are derived from its chunk's log, and are not kept.
+                // A member's events are not stored, so a resumed stream starts with a gap.
                 if lastID != nil {
                     let gap = EventBuffer.Event(
                         id: try await driver.newestEventID(), content: .gap(.unknownID))
@@ -104,7 +104,7 @@ struct EventController: Sendable {
                     break batch
                 case .keepAlive:
                     try await send(event)
-                    // No event will come if the task was collected, or ended before the resume.
+                    // Stop if the task was collected or had already ended: no event will come.
                     let isOver = try await driver.read {
                         reader.isAtPresent && $0.task(id)?.isFinal != false
                     }

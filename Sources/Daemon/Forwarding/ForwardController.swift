@@ -27,7 +27,7 @@ struct ForwardController: Sendable {
         }
         context.audit.note([("port", "\(port)")])
         guard context.request.headers[.upgrade]?.lowercased() == APIPaths.forwardProtocol else {
-            // Clients omit the upgrade to test their permissions, so audit no failure.
+            // Clients omit `Upgrade` to test their access, so do not audit this as a failure.
             context.audit.note([("connected", "false")])
             let body = ErrorBody(
                 code: "invalid",
@@ -54,7 +54,7 @@ struct ForwardController: Sendable {
         }
     }
 
-    /// Splices the client's connection to `leg`; the dummy response keeps it open.
+    /// Splices the client's connection to `leg`; the response only holds it open.
     private func join(_ client: any NIOCore.Channel, _ leg: ForwardService.Leg) async throws
         -> Response
     {

@@ -2,7 +2,7 @@ import ControlAPI
 import Foundation
 import Runner
 
-/// The builds on a host, and which of them its node needs.
+/// Manages the Magpie builds installed on a host.
 struct BuildFolders {
     let layout: HostLayout
 
@@ -17,7 +17,7 @@ struct BuildFolders {
         try link("\(layout.programs)/current", to: "builds/\(name)")
     }
 
-    /// Removes old builds that no host uses; a running task uses the build that started it.
+    /// Removes old builds that no host or running task uses.
     func prune() {
         let (running, hosts) = (DaemonProcess.programFolders(), "\(layout.programs)/hosts")
         for former in Files.names(in: uses) where former != name {

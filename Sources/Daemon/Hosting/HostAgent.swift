@@ -83,7 +83,7 @@ struct HostAgent {
         let descriptor = open("\(layout.own)/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw HostLayout.failure(to: "write to \(layout.own)") }
         let deadline = ContinuousClock.now + Self.lockTimeMax
-        // Some network file systems have no locks at all.
+        // Wait only for a held lock: some network file systems cannot lock at all.
         while flock(descriptor, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK {
             guard ContinuousClock.now < deadline else {
                 throw StartFailure("another 'client cluster' is at work here; try again after it")
@@ -179,7 +179,7 @@ struct HostAgent {
                 "it runs tasks that may not run again (\(NameList(lost))); wait for them with "
                     + "'client nodes drain', or add --force to lose them")
         }
-        // Save the options: a manually started daemon's flags are lost when it stops.
+        // Save the options now: stopping a manually started daemon would lose its flags.
         if node.process != nil { try StoredOptions(path: layout.optionsFile).write(choices.former) }
         if leaves {
             announce("the other nodes to take over its tasks, files and votes")

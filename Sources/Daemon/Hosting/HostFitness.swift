@@ -13,7 +13,7 @@ struct HostFitness {
     init(_ options: OptionTexts, directory: String) {
         do {
             var checked = options
-            // The group is made only when the node starts.
+            // The group does not exist until the node starts, so check with GID 0.
             if geteuid() == 0, options["user-group"] == [UserGroup.name] {
                 checked["user-group"] = ["0"]
             }
@@ -42,14 +42,14 @@ struct HostFitness {
         report.enforced = ["cpu", "memory", "pids", "swap", "disk"].filter { limit in
             findings.contains { $0.subject == "\(limit) limits" && $0.level == .ok }
         }
-        // Skip this warning: `up` may have enabled lingering, and reports its own remedy.
+        // Skip the logout warning: `up` handles lingering and reports on it itself.
         var settled = ["logging out"]
         if geteuid() != 0, report.node?.limits == true {
             report.enforced = ["cpu", "memory", "pids", "swap"]
             settled += ["limits", "outages"]
         }
         if options["default-on-partition"] == ["wait"] { settled.append("outages") }
-        // `--software-dir` may have been added since the doctor ran.
+        // Skip the software warning: `--software-dir` may have been added since the doctor ran.
         if options["software-dir"] != nil { settled.append("software") }
         report.remedies += findings.filter { $0.level == .warning && !settled.contains($0.subject) }
             .map(Self.sentence)

@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 import Runner
 
-/// What `client cluster up` learns about the network from one host.
+/// Network checks that `client cluster up` runs on a host.
 enum HostNetwork {
     /// Returns the addresses that this host cannot reach.
     static func blocked(among addresses: [String]) async -> [String] {
@@ -18,7 +18,7 @@ enum HostNetwork {
         return blocked
     }
 
-    /// Reports addresses and firewall; asks for a restart if an automatic address is gone.
+    /// Reports addresses and firewall; requests a restart if `up`'s chosen address is gone.
     static func describe(in report: inout HostReport) {
         report.addresses = NetworkInterface.all.filter { $0.ip.count == 4 }.map {
             PeerAddress(ip: $0.ip, port: 0)

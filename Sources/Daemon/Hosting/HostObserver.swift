@@ -22,7 +22,7 @@ struct HostObserver {
         }
         var report = HostReport()
         await LocalNode(directory: file.dataDirectory, socket: socket).describeCluster(in: &report)
-        // The API hides the cluster's ID from users.
+        // Leave the cluster's ID empty: the API hides it from users.
         (report.cluster, report.build, report.isRunning) = (
             "", DataMarks.ownBuild, report.health != nil
         )

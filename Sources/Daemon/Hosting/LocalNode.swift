@@ -70,7 +70,7 @@ struct LocalNode {
         try await describe(in: &report)
         for old in report.members
         where old.state.isMember && old.id != report.nodeID && old.name == report.node?.name {
-            // Evict only a node without tasks, since they may outlive its lost data.
+            // Do not evict a node with tasks: they may still run although its data is lost.
             if old.address == report.node?.address, old.running == 0,
                 (try? await api.evict(old.id)) != nil
             {
@@ -94,7 +94,7 @@ struct LocalNode {
         try await describe(in: &report)
         guard let node = report.node else { return "it has not become a member" }
         guard needsQuorum else { return nil }
-        // A restarted node loads its peers from disk; only a renewed lease proves contact.
+        // A restarted node lists peers from its disk, so only a renewed lease proves contact.
         let lacksLease = node.eligible && metrics.contains("magpie_leases_extended_total 0")
         guard report.hasQuorum, !lacksLease, report.members.contains(where: \.leader)
         else {
@@ -119,7 +119,7 @@ struct LocalNode {
 
     /// Checks that the node listens at its advertised address.
     ///
-    /// Outgoing connections would hide a wrong address until a second node has one too.
+    /// A wrong address goes unnoticed while the node can dial out, until two nodes have one.
     func checkAddress() async throws {
         var report = HostReport()
         try await describe(in: &report)

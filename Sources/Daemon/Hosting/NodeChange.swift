@@ -30,7 +30,7 @@ struct NodeChange {
         try stored.beginChange()
         do {
             try stored.write(choices.wanted)
-            // Commit at once for a new node, so that its data is found after a crash.
+            // For a new node, commit the options now, so that its data is found after a crash.
             if !entry.isResuming { stored.commitChange() }
             try await restart(entry, before)
             if before.members.count > 1,
@@ -53,19 +53,21 @@ struct NodeChange {
         try service.stop()
     }
 
-    /// Rolls back the options, but not the build, which has opened the data; returns a note.
+    /// Restores the old options and returns a note.
+    ///
+    /// The build is not rolled back, since the new one has already opened the data.
     private mutating func undo(_ entry: HostEntry, _ before: HostReport, cause: String) async throws
         -> String
     {
         guard entry.isResuming else {
             try stopDaemon()
-            // Keep only `data-dir`, so that `down` finds the data.
+            // Restore the old options but keep `data-dir`, so that `down` finds the data.
             var options = choices.former
             if HostIdentity(owning: choices.node.directory) == layout.host {
                 options["data-dir"] = choices.wanted["data-dir"]
             }
             try stored.write(options)
-            // Omit the network hint if the error names a flag.
+            // Add no hint about the network if the error blames a flag.
             guard case .join(let seed, _) = entry, !cause.contains(": --") else { return "" }
             return "; to join, it must reach \(seed) by TCP and UDP"
         }

@@ -39,7 +39,7 @@ struct NodeChoices {
             login.address.contains("."),
             DaemonSettings.ownAddress(towards: nil, isIPv6: false).first == 127
         {
-            // Without a default route, the daemon would advertise loopback.
+            // Advertise the ssh address: without a default route, the daemon would pick loopback.
             wanted["advertise"] = ["\(login.address):0"]
         }
         if former["data-dir"] != nil || node.directory != ServiceFile.usualDirectory {
@@ -49,7 +49,7 @@ struct NodeChoices {
         (self.former, self.wanted) = (former, wanted)
     }
 
-    /// The other nodes visible from this host, by host name or else data directory.
+    /// The other nodes with data visible here, each named by its host or data directory.
     func otherNodes(_ layout: HostLayout) -> [String] {
         let (hosts, named) = ("\(layout.programs)/hosts", layout.user.hostDirectories)
         let near =
@@ -65,7 +65,7 @@ struct NodeChoices {
         } + far
     }
 
-    /// The new DHCP address, if the one that `up` chose (marked by port 0) is gone.
+    /// The host's new DHCP address, if it lost the one that `up` chose (those have port 0).
     private static func successor(of advertised: String) -> String? {
         guard advertised.hasSuffix(":0"),
             let old = try? DaemonSettings.address(advertised, option: "").ip,

@@ -6,8 +6,8 @@ import Secrets
 
 /// Turns `daemon host serve` into `daemon start` or `daemon join`.
 ///
-/// Unlike `daemon start`, it bootstraps a cluster only when `up` has just asked for that, and so never
-/// because a join was cut short or a disk is not mounted.
+/// It bootstraps a cluster only when `up` has just asked, never because an interrupted join or an
+/// unmounted disk left the data directory empty.
 struct NodeLaunch {
     let layout: HostLayout
 
@@ -34,7 +34,7 @@ struct NodeLaunch {
         let directory = DataDirectoryOption.path(nil)
         let words = ["\(DataMarks.programFolder)/daemon"] + (try arguments(directory))
         chdir("/")
-        // systemd-tmpfiles spares a folder in /var/tmp while it is locked.
+        // Lock the folder, so that systemd-tmpfiles does not clean it from /var/tmp.
         flock(open(directory, O_RDONLY), LOCK_SH | LOCK_NB)
         var none = sigset_t()
         sigemptyset(&none)

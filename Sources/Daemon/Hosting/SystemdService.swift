@@ -15,7 +15,7 @@ struct SystemdService: NodeService {
         "LimitMEMLOCK", "OOMScoreAdjust",
     ]
 
-    /// The unit name: the packaged one for root, else per host, as homes may be shared.
+    /// `magpie.service` for root, else a name per host, as hosts may share a home folder.
     private var name: String {
         layout.isRoot ? "magpie.service" : "magpie-\(layout.host.name).service"
     }

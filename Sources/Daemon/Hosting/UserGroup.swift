@@ -7,8 +7,9 @@ struct UserGroup {
     let user: String
 
     static let name = "magpie"
-    /// A fixed GID that neither `groupadd` nor systemd assigns; all hosts should have the same,
-    /// since tasks carry their submitter's groups by number.
+    /// The group's GID, which neither `groupadd` nor systemd assigns.
+    ///
+    /// It is fixed because tasks carry groups between hosts by number.
     private static let usualID = "60946"
 
     func admits(to group: String) -> Bool {

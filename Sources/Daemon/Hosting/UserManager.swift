@@ -16,7 +16,7 @@ struct UserManager {
         case local, remote, automounted
     }
 
-    /// The units of the times that `systemctl show` prints, in seconds.
+    /// Seconds per time unit of `systemctl show`.
     private static let timeUnits: [Substring: Double] = [
         "us": 1e-6, "ms": 1e-3, "s": 1, "min": 60,
     ]
@@ -42,7 +42,7 @@ struct UserManager {
             home: isAutomounted ? .automounted : MountTable.isRemote(home) ? .remote : .local)
     }
 
-    /// Warnings about a short stop timeout or a late home mount, each with a drop-in as fix.
+    /// Warnings, with fixes, if the stop timeout is too short or home is mounted too late.
     var findings: [Doctor.Finding] {
         properties["LoadState"] == "loaded" ? [shutdown, boot].compactMap { $0 } : []
     }
@@ -59,7 +59,7 @@ struct UserManager {
     }
 
     private var boot: Doctor.Finding? {
-        // Logins are ordered after network mounts, but autofs may start later.
+        // A unit ordered after logins also follows network mounts, but not autofs.
         let enough: [Substring] =
             home == .automounted
             ? ["autofs.service"] : ["remote-fs.target", "systemd-user-sessions.service"]

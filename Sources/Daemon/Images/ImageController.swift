@@ -95,7 +95,7 @@ struct ImageController: Sendable {
         return try .json(try await announce(image, as: name, context), status: .created)
     }
 
-    /// Rejects assigning `NAME@DIGEST`, which must always mean the registry's content.
+    /// The error for naming an image `NAME@DIGEST`, which only registry pulls may use.
     private static let digestIsNoName = InvalidInput(
         "name: a digest cannot be assigned to an image; use NAME or NAME:TAG")
 

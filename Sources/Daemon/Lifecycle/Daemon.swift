@@ -120,7 +120,7 @@ enum Daemon {
         defer { imageTask.cancel() }
         let (started, start) = AsyncStream<Void>.makeStream()
         let machineTask = Task {
-            // The driver drops the events of a node that does not run yet.
+            // Wait for the node to start: the driver drops earlier events.
             for await _ in started { break }
             await machine.run(driver, runner, address: configuration.advertise)
         }
@@ -242,7 +242,7 @@ enum Daemon {
         return entry
     }
 
-    /// The seeds for an existing member; empty if they do not resolve.
+    /// The seeds given to a node that has already joined; empty if they do not resolve.
     private static func seedsOfMember(_ join: Join?, _ logger: Logger) -> [PeerAddress] {
         guard let join else { return [] }
         do {

@@ -9,7 +9,7 @@ import NIOCore
 /// Each step needs a privilege, and is skipped without it. Tasks inherit none of them. Source:
 /// decision 60.
 enum DaemonPriority {
-    /// How far the event loop's nice value is lowered, for nine times conmon's CPU weight.
+    /// How much the event loop's nice value is lowered; gives 9 times conmon's CPU weight.
     private static let niceSteps: Int32 = 10
     /// The daemon's OOM score, as in the systemd unit; the launcher resets it for tasks.
     private static let outOfMemoryScore = -500
@@ -17,10 +17,10 @@ enum DaemonPriority {
 
     /// Raises the priority of the node's event loop, and keeps the daemon and its code in memory.
     static func raise(_ loop: any EventLoop, logger: Logger) {
-        // Evicted code would have to be read again from a disk that tasks keep busy.
+        // Lock the code in memory: paging it back in would wait for a disk that tasks keep busy.
         if magpie_lock_code() != 0 { note("lock the daemon's code in memory", errno, logger) }
         lowerOutOfMemoryScore(logger)
-        // Only this thread: hashing and unpacking files must not take the CPU from tasks.
+        // Raise only this thread: hashing and unpacking must not take CPU from tasks.
         loop.execute {
             if magpie_raise_thread_priority(niceSteps) != 0 {
                 note("raise the daemon's CPU priority", errno, logger)

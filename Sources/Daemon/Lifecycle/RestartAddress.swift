@@ -3,11 +3,10 @@ import Logging
 import Model
 import NodeIO
 
-/// The IP address that a restarted member advertises when it listens on all addresses and has no
-/// `--advertise`.
+/// The address that a restarted node advertises if it has a wildcard bind and no `--advertise`.
 ///
-/// The default route may belong to another network than the cluster's, and a machine may get its
-/// addresses after the daemon has started. So the address that the other members know is preferred.
+/// The address that peers know is preferred: the default route may lead to another network, and the
+/// machine may get its addresses after the daemon starts.
 enum RestartAddress: Equatable {
     /// The machine still has the address that peers know.
     case same([UInt8])

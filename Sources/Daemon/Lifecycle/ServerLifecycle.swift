@@ -36,7 +36,7 @@ struct ServerLifecycle: Sendable {
         announce: @escaping @Sendable (_ api: String) async -> Void, end: () async -> Void
     ) async throws {
         unlink(socket)
-        // Checked first, so that a failed start does not remove another daemon's socket.
+        // Check before binding, so that a failed start leaves another daemon's socket alone.
         do {
             try settings.userSocket?.clear()
         } catch {
@@ -53,7 +53,7 @@ struct ServerLifecycle: Sendable {
                 try restrictSocket()
                 try settings.userSocket?.openToGroup()
                 try await begin(server)
-                // Catch signals first: one may follow the ready line at once.
+                // Catch signals before announcing readiness: one may come at once.
                 let signals = await Signals.caught([SIGTERM, SIGINT])
                 driver.onEnd(signals.end)
                 await announce(addresses.first.map { "\($0)" } ?? "unix:\(socket)")
@@ -63,7 +63,7 @@ struct ServerLifecycle: Sendable {
             }
             // The first task to finish, by a signal or by a failure, ends all others.
             let first = await group.nextResult()
-            // Stop the node first: that ends the requests that wait for it, and their connections.
+            // Stop the node first, so that requests waiting on it end and disconnect.
             await end()
             unlink(socket)
             if let users = settings.userSocket { unlink(users.path) }
@@ -74,7 +74,7 @@ struct ServerLifecycle: Sendable {
         }
     }
 
-    /// Exits after a delay: all state is on disk, and an open connection must not hold the process.
+    /// Forces an exit after a delay, even with connections open; all state is on disk.
     private func limitLinger(after first: Result<Void, any Error>?) {
         var message: String?
         if case .failure(let error) = first {
@@ -174,7 +174,7 @@ struct ServerLifecycle: Sendable {
                 + "api=\(api)\(fingerprint)")
     }
 
-    /// Prints the join command, with a token only at a terminal.
+    /// Prints the join command; includes a token only on a terminal.
     func printJoinLine() async {
         guard settings.logOutput.format == .text else {
             return driver.logger.info(

@@ -10,7 +10,7 @@ struct JSONLogHandler: LogHandler {
     private let node: String
     private let write: @Sendable (String) -> Void
 
-    /// The metadata key for JSON-only fields, which the text format has in the message.
+    /// The metadata key for fields that only JSON logs show separately.
     ///
     /// A field named `message` replaces the message.
     static let fieldsKey = "fields"

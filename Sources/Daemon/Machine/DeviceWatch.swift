@@ -20,7 +20,7 @@ struct DeviceWatch: Sendable {
     private static let interval: Duration = .seconds(2)
     /// How long to wait for a changed spec to be fully written.
     private static let writeTime: Duration = .milliseconds(500)
-    /// How long a start waits for the driver; the lease of running tasks must not end meanwhile.
+    /// How long startup waits for the GPU driver; short, so that the lease survives.
     private static let startWait: Duration = .seconds(4)
     /// The pause after a driver query, as a multiple of its duration, up to `pauseMax`.
     private static let pauseFactor = 10
@@ -89,7 +89,7 @@ struct DeviceWatch: Sendable {
                 }
                 report(.gpusRead(watch.readings))
             }
-            // Report faults after the readings, so that a waiting node assigns no busy GPU.
+            // Report faults last, so that the node knows the busy GPUs before it takes tasks.
             faults(watch.faults)
         }
     }

@@ -25,7 +25,7 @@ struct MountCheck {
             }
             for point in configured + seen
             where real.starts(with: point) || shared.contains(folder) && point.starts(with: real) {
-                // autofs remounts an expired mount on use.
+                // Skip autofs mounts: they are remounted on use.
                 guard !point.isEmpty,
                     !table.mounts(above: Files.path(point)).contains(where: {
                         $0.point == point || $0.type == "autofs"

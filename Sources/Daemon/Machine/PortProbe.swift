@@ -13,7 +13,7 @@ enum PortProbe {
     case refused
     case blocked
 
-    /// A sample of the ranks' port range; nothing needs to listen on it.
+    /// A port in the ranks' range, for probing firewalls; nothing needs to listen on it.
     static let rankPort = HostReport.rankPort
     /// The connect timeout; long enough for one lost packet.
     private static let timeMax: TimeAmount = .seconds(2)

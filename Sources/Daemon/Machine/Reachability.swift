@@ -3,8 +3,8 @@ import Model
 
 /// Chooses which peers to dial, and derives faults from the results and peers' reports.
 ///
-/// Each node dials the next two in ID order, and advertises those it cannot reach. A node that
-/// neither predecessor reaches advertises that its port is closed. Source: decision 110.
+/// Each node dials the next two in ID order, and gossips its failures. If both nodes that dial a
+/// node fail, it reports its own port as closed. Source: decision 110.
 struct Reachability {
     /// The result of dialling a peer.
     enum Outcome {
@@ -58,7 +58,7 @@ struct Reachability {
     mutating func dialled(_ member: NodeStatus, _ outcome: Outcome, at now: Instant) {
         guard var peer = peers[Target(member)] else { return }
         peer.failureCount += 1
-        // Allow enough failures for gossip to detect an outage or restart first.
+        // Complain only after several failures, so that gossip detects an outage first.
         if peer.failureCount >= (outcome == .unanswered ? 10 : peer.wasReached ? 4 : 2) {
             peer.complaint = outcome == .rankPortsBlocked ? .peerRankPortsClosed : .peerClosed
         }

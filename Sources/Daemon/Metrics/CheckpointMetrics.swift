@@ -6,7 +6,7 @@ struct CheckpointMetrics: Sendable {
     private var counts: [String: UInt64] = [:]
     private var storeTimes = DurationHistogram(bounds: DurationHistogram.longBounds)
 
-    /// The `result` labels; causes that only the core detects show in task warnings instead.
+    /// The values of the `result` label, without failures that only the core detects.
     private static let results =
         ["stored", "unchanged"]
         + CheckpointFailure.Cause.allCases.filter { $0 != .notCopied && $0 != .timedOut }
@@ -26,7 +26,7 @@ struct CheckpointMetrics: Sendable {
             counts["stored", default: 0] += 1
             storeTimes.add(time)
         case .unchanged: counts["unchanged", default: 0] += 1
-        // Not a failure: a final checkpoint follows an interrupted one.
+        // An interrupted periodic checkpoint is not a failure: a final one follows.
         case .notStored(let failure) where failure.cause == .interrupted && occasion == .periodic:
             break
         case .notStored(let failure), .setAside(_, let failure):

@@ -24,7 +24,7 @@ enum Counter: Hashable, Sendable {
         ] + dropReasons.map(packetsDropped) + StreamRefusal.allCases.map(streamsRefused)
         + Preemption.Ground.allCases.map(preemptions)
 
-    /// The reasons that the core gives for a drop; `ArchitectureTests` compares them with its source.
+    /// The core's reasons for dropping a packet; `ArchitectureTests` checks the list.
     private static let dropReasons = [
         "bad join reply", "bad signature", "busy", "clone", "copy of an unknown log", "evicted",
         "foreign", "forged floor", "forged statement", "former boot", "join refused", "malformed",

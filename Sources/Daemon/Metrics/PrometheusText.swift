@@ -62,7 +62,7 @@ struct PrometheusText {
         value == value.rounded() && abs(value) < 1e15 ? "\(Int64(value))" : "\(value)"
     }
 
-    /// Escapes by scalar, since a quote plus a combining mark is a different `Character`.
+    /// Escapes by scalar: matching by `Character` would miss a quote with a combining mark.
     private static func escaped(_ text: String) -> String {
         text.unicodeScalars.map {
             $0 == "\n" ? "\\n" : $0 == "\\" || $0 == "\"" ? "\\\($0)" : "\($0)"

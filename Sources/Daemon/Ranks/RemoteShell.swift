@@ -38,7 +38,7 @@ struct RemoteShell: Sendable {
             }
             _ = try await insist(.write([], at: place, isEnd: true), in: execSession, for: channel)
         } catch {
-            // The session or connection has ended; `passOutput` notices that too.
+            // Ignore: the session or connection has ended, and `passOutput` will stop too.
         }
         await output
     }
@@ -77,7 +77,7 @@ struct RemoteShell: Sendable {
         }
         let entry = hosts.roster.entries[rank]
         let container = ContainerID(task: RankNames(task: task).id(of: rank), token: entry.token)
-        // If a rank never starts, the core ends the attempt, and so this loop.
+        // This loop is bounded: the core ends the attempt if a rank never starts.
         while try await !hasStarted(container) {
             try await channel.writeAndFlush(RemoteShellFrames.probe)
         }
@@ -100,7 +100,7 @@ struct RemoteShell: Sendable {
     private func passOutput(of execSession: ExecSessionHandle, to channel: any NIOCore.Channel)
         async
     {
-        // Keep retrying: the other rank may be paused. If it is dropped, the attempt ends.
+        // Retry while the other rank is paused; losing it would end the whole attempt.
         try? await ExecController.passOutput(
             as: RemoteShellFrames.frames,
             ask: { try await insist($0, in: execSession, for: channel) },
@@ -144,7 +144,7 @@ struct RemoteShell: Sendable {
                 guard case .refused(.overloaded, _) = answer else { return answer }
             } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code)
             {
-                // Retry: if the node stays unreachable, the attempt ends.
+                // Retry without limit: losing the node would end the whole attempt.
             }
             try await channel.writeAndFlush(RemoteShellFrames.probe)
             try await Task.sleep(for: Self.retryInterval)

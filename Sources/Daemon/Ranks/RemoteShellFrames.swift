@@ -1,7 +1,7 @@
 import Model
 import NIOCore
 
-/// What the daemon sends to `magpie-rsh`; `Sources/Chunk/rsh.c` describes and reads it.
+/// Frames sent to `magpie-rsh`; see `Sources/Chunk/rsh.c` for the format.
 enum RemoteShellFrames {
     private enum Kind: UInt8 {
         case output = 1

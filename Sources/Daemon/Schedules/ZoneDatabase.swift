@@ -21,7 +21,7 @@ struct ZoneDatabase: Sendable {
         folder: ProcessInfo.processInfo.environment["TZDIR"].flatMap { $0.isEmpty ? nil : $0 }
             ?? PortableBuild.hostOrBundled("/usr/share/zoneinfo"))
 
-    /// Files of the database that are no IANA zones, or that differ from machine to machine.
+    /// Database entries that are not IANA zones, or differ between machines.
     private static let excluded: Set<Substring> = ["localtime", "posixrules", "posix", "right"]
 
     /// Reads the rules of an IANA zone; `UTC` needs no database.
@@ -49,7 +49,7 @@ struct ZoneDatabase: Sendable {
             && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "/_+-".contains($0)) }
     }
 
-    /// Suggests the zone of the same city, whatever the case and region.
+    /// Suggests a zone with the same city name, ignoring case and region.
     private func advice(for name: String) -> String {
         func city(_ name: String) -> String? {
             name.split(separator: "/").last?.lowercased().replacing(" ", with: "_")

@@ -108,7 +108,7 @@ extension DaemonSettings {
 
     /// The source address for packets to `ip`; `nil` without a route.
     static func source(towards ip: [UInt8]) -> [UInt8]? {
-        // Any port but 0; no packet goes there.
+        // Any nonzero port works: nothing is sent.
         withSocket(for: ip, port: 9) { descriptor, target, sizeBytes in
             guard connect(descriptor, target, sizeBytes) == 0 else { return nil }
             var (own, sizeBytes) = (sockaddr_storage(), sizeBytes)
@@ -120,7 +120,7 @@ extension DaemonSettings {
         }
     }
 
-    /// Runs `body` with a new datagram socket of an address's family, and that address.
+    /// Calls `body` with a new UDP socket and the socket address for `ip` and `port`.
     private static func withSocket<Value>(
         for ip: [UInt8], port: Int, _ body: (Int32, UnsafePointer<sockaddr>, socklen_t) -> Value?
     ) -> Value? {

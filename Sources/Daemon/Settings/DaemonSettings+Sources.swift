@@ -79,7 +79,7 @@ extension DaemonSettings {
             throw StartFailure("\(place): unknown option '\(option)'")
         }
         let bare = WrittenValue.bare(written)
-        // Keep an existing path such as "/srv/disk #2" as written.
+        // `#` starts no comment if the whole value is an existing path, like "/srv/disk #2".
         if bare != written, FileManager.default.fileExists(atPath: written) {
             return (option, written)
         }

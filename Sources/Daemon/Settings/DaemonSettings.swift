@@ -9,7 +9,7 @@ import Runner
 /// The daemon's validated settings, with defaults applied.
 struct DaemonSettings {
     var dataDirectory: String
-    /// Set if this is the system service's node, and `--data-dir` was not given.
+    /// Set if the system service started this node, and `--data-dir` was not given.
     var service: ServiceStart?
     var name: String
     var bind: PeerAddress
@@ -36,7 +36,7 @@ struct DaemonSettings {
     var defaultNetwork: NetworkMode
     var defaultOnPartition: PartitionPolicy
     var runtime: String?
-    /// How long finished tasks are kept, however many there are; `nil` for the default limits.
+    /// How long finished tasks are kept; `nil` for the default age and count limits.
     var retention: Duration?
     /// How much of each task's output is kept, in bytes.
     var logSizeBytesMax: UInt64

@@ -4,7 +4,7 @@ import NodeIO
 import Runner
 import Secrets
 
-/// What `--resource`, `--cdi-dir` and `--exclude-gpu` set.
+/// The values of `--resource`, `--cdi-dir` and `--exclude-gpu`.
 struct ResourceSettings {
     /// The operator's counts; 0 keeps a node from offering devices that it finds.
     let counts: [String: UInt32]
@@ -21,7 +21,7 @@ struct ResourceSettings {
     /// The most metadata bytes that a resource takes besides its name.
     private static let entrySizeBytes = 6
 
-    /// Exists if NVIDIA's toolkit writes a CDI spec at each boot, perhaps after we start.
+    /// The systemd unit that writes NVIDIA's CDI spec at boot, maybe after we start.
     private static let refreshUnit =
         "/etc/systemd/system/multi-user.target.wants/nvidia-cdi-refresh.service"
 

@@ -38,7 +38,7 @@ struct ArrayLog: Sendable {
     /// The `from` cursor that resumes after a chunk.
     static func cursor(after chunk: Int) -> String { "\(cursorPrefix)\(chunk + 1)" }
 
-    /// The reply for some chunks that have ended.
+    /// Streams the output of these ended chunks.
     func response(ofChunks numbers: MemberIndices) -> Response {
         Response(isFramed: isFramed) { write in
             var output = Output(isFramed: isFramed)
@@ -137,10 +137,10 @@ struct ArrayLog: Sendable {
 }
 
 extension ArrayLog {
-    /// Gathers frames, or only their bytes, for one write.
+    /// Buffers frames, or plain output, for one write.
     fileprivate struct Output {
         let isFramed: Bool
-        /// Why a chunk's log could not be read, if one could not.
+        /// Why a chunk's log could not be read, if so.
         var failure: Refusal?
         var retries = LogRetries()
         /// How much output was added since the last write.

@@ -28,7 +28,7 @@ struct ArrayMember: Hashable, Sendable {
         } else {
             applyProgress(trace, to: &status)
         }
-        // Keep the chunk's attempts, but give the newest the member's outcome.
+        // Keep the chunk's attempts, but show the member's outcome in the newest one.
         if status.state.isTerminal, var attempt = status.attempts.popLast() {
             (attempt.exit, attempt.reason) = (status.exit, status.reason)
             (attempt.started, attempt.ended) = (status.started ?? attempt.started, status.ended)
@@ -58,7 +58,7 @@ struct ArrayMember: Hashable, Sendable {
         case .passed:
             (status.exit, status.reason) = (nil, "its exit code is missing from the log")
         case .unknown:
-            // A chunk exits with 1 for any member's failure.
+            // Exit code 1 means only that some member of the chunk failed.
             if status.exit?.code == 1 { status.exit = nil }
         }
     }
@@ -69,7 +69,7 @@ struct ArrayMember: Hashable, Sendable {
         case .ended(let end):
             apply(end, to: &status)
             status.state = end.isSuccess ? .complete : end.cause == .stopped ? .canceled : .failed
-            // The chunk is the unit of recovery, so the member may still run again.
+            // Not final: if the chunk is restarted, this member runs again.
             (status.isUnconfirmed, status.waitsFor) = (true, nil)
         case .running(let started): status.started = started ?? status.started
         case .passed: break
@@ -103,7 +103,7 @@ extension ArrayMember {
     }
 }
 
-/// What the log of a chunk says about one of its members.
+/// A member's progress, as read from its chunk's log.
 enum MemberTrace: Hashable, Sendable {
     /// The log is empty, or cannot be read.
     case unknown
@@ -111,7 +111,7 @@ enum MemberTrace: Hashable, Sendable {
     case notStarted
     /// The log ends with this member; the value is its start time, if read.
     case running(WallTime?)
-    /// A later member has started, and this one's end was not read.
+    /// A later member has started, but the log's record of this one's end was not read.
     case passed
     case ended(ChunkLog.End)
 

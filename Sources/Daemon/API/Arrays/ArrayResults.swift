@@ -10,7 +10,7 @@ struct ArrayResults: Sendable {
     /// The members that failed or were lost, once the array has ended and `ended` is final.
     private let finalFailures: MemberIndices?
 
-    /// Reads the progress once it fulfils a condition, the array is over, or the time is up.
+    /// Waits until `condition` holds, the array ends or `limit` passes, then reads it.
     init(
         of id: TaskID, _ driver: NodeDriver, waitAtMost limit: Duration = .zero,
         until condition: @escaping @Sendable (ArrayResults) -> Bool = { _ in true }
@@ -33,7 +33,7 @@ struct ArrayResults: Sendable {
     /// Whether the array has ended, and this node has all its results.
     var isOver: Bool { finalFailures != nil }
 
-    /// The array as it ended; `nil` until it is over.
+    /// The array's final view; `nil` until it has ended.
     var end: TaskView? { finalFailures.map { TaskView(status).naming(failures: $0) } }
 
     func hasEnded(chunk number: Int) -> Bool {

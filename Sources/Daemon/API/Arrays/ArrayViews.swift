@@ -102,7 +102,7 @@ extension ChunkView {
 }
 
 extension TaskStatus {
-    /// False if the chunk wrote no output, which is certain only for a complete chunk.
+    /// Whether the chunk may have a log; only a complete chunk can be known to have none.
     var mayHaveOutput: Bool { state != .complete || outputs.log != nil || outputs.isLogUnstored }
 }
 

@@ -14,8 +14,7 @@ struct ChunkController: Sendable {
 
     /// Streams each ended chunk once, the progress, and the final state.
     ///
-    /// Nothing is queued: each round diffs the ended chunks against the previous round, so a slow
-    /// reader misses none.
+    /// Each round sends the chunks that ended since the last, so a slow reader needs no queue.
     func list(_ context: APIContext) async throws -> Response {
         let array = try await finder.array(of: context, for: "chunks")
         let follows = try context.query.flag("follow")

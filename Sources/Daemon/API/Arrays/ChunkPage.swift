@@ -19,7 +19,7 @@ struct ChunkPage {
     private var frames: [LogFrame] = []
     private var isLogWhole = true
 
-    /// Begins the page of a chunk; `nil` for any other task.
+    /// Creates the page of a chunk; `nil` for other tasks.
     init?(_ status: TaskStatus, _ query: LogQuery) {
         guard let chunk = status.spec.chunk else { return nil }
         self.status = status
@@ -44,7 +44,7 @@ struct ChunkPage {
         self.tails = tails
     }
 
-    /// The frames for the next excerpt, which was read from `start`.
+    /// Converts the log's next excerpt, which was read from `start`, to frames.
     mutating func frames(of excerpt: LogChunk, from start: LogStart) -> [LogFrame] {
         // A multi-member log records its own gaps.
         if log == nil, excerpt.hasGap(after: start) { noteGap(LogPage.gapNotice, at: 0) }
@@ -70,7 +70,7 @@ struct ChunkPage {
         if let failure {
             let notice = "the output of indices \(chunk.indices) is incomplete: \(failure)"
             noteGap(notice, at: current)
-            // Later members may have run, although the partial log omits them.
+            // Members missing from a partial log may still have run.
             isLogWhole = false
         }
         endMembers(before: chunk.indices.count)

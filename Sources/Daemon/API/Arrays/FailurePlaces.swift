@@ -26,7 +26,9 @@ struct FailurePlaces {
         }
     }
 
-    /// Such as `gpu2 GPU 1 (3 of 3 there)`, the worst first; `nil` if all ran on one node, without GPUs.
+    /// Lists where chunks failed, worst first, as in `gpu2 GPU 1 (3 of 3 there)`.
+    ///
+    /// Returns `nil` if all ran on one node without GPUs.
     func text(_ names: [NodeID: String]) -> String? {
         let failing = tallies.filter { $1.failed > 0 }.map { place, tally in
             (

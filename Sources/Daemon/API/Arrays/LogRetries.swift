@@ -8,7 +8,7 @@ struct LogRetries {
     private var end: Instant?
     private var count = 0
 
-    /// The retry limit while all nodes are alive; their connections may still be recovering.
+    /// The most retries while no node is down; connections may still be recovering.
     private static let settledCountMax = 4
     private static let pause: Duration = .milliseconds(250)
 

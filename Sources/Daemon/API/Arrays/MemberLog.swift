@@ -8,7 +8,7 @@ struct MemberLog: Sendable {
     private let query: LogQuery
     private var log: ChunkLog
     private var tail: LineTail?
-    /// The log's end at the start of a non-following request.
+    /// Where to stop unless following: the log's end when the request began.
     private var limit: AttemptCursor?
     /// Whether the next read resumes from a cursor inside the member's output.
     private var isResuming = true
@@ -36,7 +36,7 @@ struct MemberLog: Sendable {
         return try await look(end.attempt, .at(.beginning), wait: .zero, keepsTail: true)
     }
 
-    /// Reads on until the member has output or has ended, or the log has no more.
+    /// Reads until the member has output or ends, or the log is exhausted.
     mutating func look(
         _ attempt: FencingToken?, _ start: LogStart, wait: Duration, keepsTail: Bool = false
     ) async throws -> LogLook {
@@ -79,7 +79,7 @@ struct MemberLog: Sendable {
         for case .missing(member.position, let size) in events { look.missingBytes += size }
         look.isGapCertain = look.missingBytes > 0 || wasResuming && whole.isGapCertain
         look.hasGap = look.isGapCertain || isCut
-        // A cursor at a log's start means that reading moves to a newer attempt.
+        // Do not end if the cursor has moved to the start of a newer attempt's log.
         if case .ended = trace, whole.cursor.place != .beginning {
             look.chunk.isEnd = true
             if query.number == nil, look.end == nil {

@@ -114,7 +114,7 @@ struct NodeController: Sendable {
         guard case .drain(let report) = reply else {
             throw Refusal(.unavailable, "node \(target.name) sent no drain report; try again")
         }
-        // The list of nodes that the client asks for next should agree with this answer.
+        // Wait for gossip, so that the client's next node list agrees with this reply.
         for _ in 0..<Self.gossipLooksMax {
             let known = try await nodes().first { $0.id == target.id }?.drain
             if known?.isComplete == report.drain?.isComplete { break }

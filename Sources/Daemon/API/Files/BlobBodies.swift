@@ -27,7 +27,7 @@ final class BlobBodies: Sendable {
     /// The size of one read from a socket, or one write: about what the kernel buffers for it.
     private static let pieceSizeBytes = 256 << 10
 
-    /// A connection whose body does not advance for one or two times `stallMax` is closed.
+    /// Closes a connection whose transfer stalls for between `stallMax` and twice that.
     init(stallMax: TimeAmount = .seconds(20)) {
         self.stallMax = stallMax
         let busy = Refusal(.overloaded, "this node is busy with other file transfers; try again")
@@ -94,7 +94,7 @@ final class BlobBodies: Sendable {
             var unread = blobs[...]
             var reads: [Task<(bytes: [UInt8], slot: TransferSlots.Slot), Never>] = []
             for blob in blobs {
-                // Never wait for a slot while holding one.
+                // Wait for a slot only when holding none, to avoid deadlock.
                 while reads.count < Self.readsAheadMax, let next = unread.first,
                     let slot = reads.isEmpty ? try await downloads.take() : downloads.takeIfFree()
                 {
@@ -131,7 +131,7 @@ final class BlobBodies: Sendable {
     ) async throws {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // A write returns once queued; small pieces keep the slot held until the blob is sent.
+        // Writes return once queued, so write small pieces to hold the slot until all is sent.
         for begin in stride(from: bytes.startIndex, to: bytes.endIndex, by: Self.pieceSizeBytes) {
             try await writer.write(ByteBuffer(bytes: bytes[begin...].prefix(Self.pieceSizeBytes)))
             watchdog.advance()
@@ -142,7 +142,7 @@ final class BlobBodies: Sendable {
     private func uploadSlot(
         for connection: (any NIOCore.Channel)?
     ) async throws -> TransferSlots.Slot {
-        // A connection keeps one buffer per read in a batch, even while idle.
+        // Read once per batch: a connection keeps a buffer per read, even while idle.
         connection?.set(.maxMessagesPerRead, value: 1)
         connection?.set(.autoRead, value: false)
         defer { connection?.set(.autoRead, value: true) }
@@ -154,7 +154,7 @@ final class BlobBodies: Sendable {
     ) async throws -> [UInt8] {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // Large reads only with a slot: the server buffers a fixed number of reads for each connection.
+        // Use large reads only while holding a slot: each connection buffers several.
         connection?.set(
             .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.pieceSizeBytes))
         defer {

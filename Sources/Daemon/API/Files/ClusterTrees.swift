@@ -9,7 +9,7 @@ struct ClusterTrees: Sendable {
     private let driver: NodeDriver
     private let relay: TreeRelay
 
-    /// The most blobs that are held to show one entry; three or four are usual.
+    /// The most blobs fetched to read one array entry; three or four are usual.
     private static let entryBlobsMax = 32
     private static let damageNotice =
         "some of the task's files are damaged on a node's disk, and no reachable node has a sound copy"
@@ -23,7 +23,7 @@ struct ClusterTrees: Sendable {
         do throws(BlobError) {
             return try await driver.blobs.store.get(digest, of: tree)
         } catch {
-            // A local tree is complete, so a peer would not have the blob either.
+            // If this node has the whole tree, the blob is not in it, so ask no peer.
             if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
                 throw Refusal(error)
             }
@@ -50,7 +50,7 @@ struct ClusterTrees: Sendable {
         return tree
     }
 
-    /// A member's entry as text, from only the blobs that lead to it; `nil` if they cannot be read.
+    /// Reads an array member's entry, fetching only the blobs needed; `nil` on failure.
     func entry(_ index: UInt32, in tree: BlobDigest) async -> String? {
         let source = FetchedBlobs()
         while true {
@@ -64,7 +64,7 @@ struct ClusterTrees: Sendable {
         }
     }
 
-    /// Notes in an attempt's outputs whether reachable nodes have all, some or none of their files.
+    /// Marks an attempt's outputs as lost or damaged if no reachable node has them whole.
     func check(_ outputs: OutputsView?, _ tree: BlobDigest) async -> OutputsView? {
         var outputs = outputs
         let store = driver.blobs.store
@@ -100,7 +100,7 @@ struct ClusterTrees: Sendable {
     }
 }
 
-/// A cache of a tree's fetched blobs, which records the first miss.
+/// Caches a tree's fetched blobs, and records the first missing one.
 private final class FetchedBlobs: BlobSource {
     struct Missing: Error {}
 

@@ -36,12 +36,12 @@ struct FileController: Sendable {
                 "digests: a request may have at most \(BlobList.countMax); split the list")
         }
         let digests = try list.digests.map { try BlobDigest($0, in: "digests") }
-        // Every upload starts with this request, so refuse unsupported ones here.
+        // Every upload starts with this request, so check here that the cluster supports it.
         let refusal = try await driver.read {
             $0.refusal(of: list.software == true ? .release3 : .files)
         }
         if let refusal { throw refusal }
-        // A user must not learn what others have stored.
+        // Report other users' blobs as missing, so that a user cannot learn what they stored.
         let usable = digests.filter { access.mayUse(blob: $0, context.caller) }
         let present = Set(usable).subtracting(await driver.blobs.store.missing(usable))
         let missing = digests.filter { !present.contains($0) }

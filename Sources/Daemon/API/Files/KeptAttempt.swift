@@ -56,7 +56,7 @@ extension KeptFilesView {
 }
 
 extension OutputsView {
-    /// Like `init(_:)`, plus the kept folder that replaces stored outputs, if any.
+    /// The view of `outputs`, plus any result folder that an attempt left on its node.
     init?(_ outputs: AttemptOutputs, orFolderOf attempts: [AttemptStatus]) {
         self = OutputsView(outputs) ?? OutputsView()
         kept = KeptFilesView(of: attempts.last { $0.folder?.isResult == true })

@@ -2,7 +2,7 @@ import Cluster
 import Model
 
 extension NodeDriver {
-    /// How many searches of a census run at once; one that meets a silent node takes two seconds.
+    /// How many copy searches run at once; an unresponsive node delays one by 2 s.
     private static let censusWidth = 32
 
     /// Counts the copies of all unfetched results.

@@ -17,14 +17,14 @@ final class TreeRelay: Sendable {
     /// The node that last served each tree, and when.
     private let sources = Mutex<[BlobDigest: (peer: BlobPeer, used: Instant)]>([:])
 
-    /// The nodes recently serving kept folders, oldest first; `locate` does not find them.
+    /// The nodes that recently served a kept folder, oldest first; `locate` misses these.
     private let lenders = Mutex<[(tree: BlobDigest, peer: BlobPeer)]>([])
 
     /// How many trees' sources are remembered.
     static let treesMax = 2_048
     /// How long a source is remembered after it served a blob.
     private static let lifetime: Duration = .seconds(30)
-    /// How often one read asks the cluster; an answer names only the holders that replied first.
+    /// The most searches for holders per read; each finds only those that reply first.
     private static let searchesMax = 3
 
     init(locate: @escaping Locate, read: @escaping Read) {

@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// Output of tasks: from any node, in frames or plain, with or without waiting for more.
+/// Serves tasks' logs from any node, as frames or plain bytes.
 struct LogController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
@@ -71,7 +71,7 @@ struct LogController: Sendable {
     ) async throws {
         var page = LogPage(query: query, isFramed: isFramed, member: member)
         var last = first
-        // Where to stop: the log's end, looked up if two reads have not reached it.
+        // Where to stop: the log's end, looked up only if two reads fall short of it.
         var end: AttemptCursor?
         while true {
             let buffer = try page.buffer(of: last)
@@ -88,7 +88,7 @@ struct LogController: Sendable {
                 guard end?.attempt == nil else { continue }
                 let newest = try await look(
                     query.number == nil ? nil : query.attempt, .end, .zero)
-                // A replica may be shorter than the original log.
+                // Do not mix cursors of a replica and the original: the replica may be shorter.
                 if newest.chunk.isCopy == last.chunk.isCopy { end = newest.cursor }
             } catch {
                 guard query.follows else { throw error }

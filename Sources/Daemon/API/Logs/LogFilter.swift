@@ -32,7 +32,7 @@ struct LogFilter: Equatable {
     }
 }
 
-/// What a request for a log asks for.
+/// The parameters of a log request.
 struct LogQuery {
     var follows = false
     var hasTimes = false

@@ -66,11 +66,11 @@ struct LogPage {
             toldPreemption = stopped
             let notice = "the task was preempted for \(task), and runs again when there is room"
             try buffer.write(json: LogFrame(notice: notice))
-            // A cursor makes the client flush its output.
+            // Send a cursor, which makes the client print the notice now.
             if !isNewAttempt { try buffer.write(json: LogFrame(cursor: look.cursor.text)) }
         }
         if isNewAttempt {
-            // Sent even without output: the old attempt's log may be gone on reconnect.
+            // Send this even without output: after a reconnect the old log may be gone.
             try buffer.write(json: LogFrame(cursor: look.cursor.text, isNewAttempt: true))
         }
         if let end = look.end {
@@ -137,7 +137,7 @@ struct LogPage {
 }
 
 extension LogFrame {
-    /// The frame of a run of output.
+    /// A frame for merged output of one stream.
     init(_ run: LogEntry) {
         self.init(
             stream: run.stream == .stderr ? "stderr" : "stdout", time: Quantities.text(run.time),

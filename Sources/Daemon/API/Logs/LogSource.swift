@@ -5,9 +5,9 @@ import Model
 struct LogLook: Sendable {
     var chunk: LogChunk
     var cursor: AttemptCursor
-    /// Whether output is missing before or after the chunk.
+    /// Whether output is missing before or after this excerpt.
     var hasGap: Bool
-    /// Whether the gap is certain; a lost node may have written nothing more.
+    /// Whether output is known to be missing, rather than possibly lost with a node.
     var isGapCertain = true
     /// How much of a member's output is missing, if its chunk's log says so.
     var missingBytes: UInt64 = 0
@@ -20,18 +20,17 @@ struct LogLook: Sendable {
 /// Reads the log of a task or of a chunk, from one attempt to the next.
 struct LogSource: Sendable {
     let driver: NodeDriver
-    /// The task, or the chunk as a task.
     let task: TaskID
-    /// The chunk, whose log outlives its row in the table.
+    /// The array chunk being read, if any; its log outlives its table row.
     var chunk: ChunkID?
 
     /// The longest wait for a node that reported an attempt's end to become reachable.
     static let returnTimeMax: Duration = .seconds(15)
 
-    /// The fencing token of a started attempt, by number; errors call the task `name`.
+    /// The fencing token of a started attempt; `name` is the task's name in errors.
     func token(ofAttempt number: Int, name: String) async throws -> FencingToken {
         let attempts = try await status(waitAtMost: .zero) { _ in true }?.attempts ?? []
-        // An attempt that never ran repeats the previous number and has no output.
+        // Skip attempts that never ran: they reuse the previous number and have no output.
         guard let attempt = attempts.first(where: { $0.number == number && $0.started != nil })
         else {
             throw Refusal(
@@ -42,7 +41,7 @@ struct LogSource: Sendable {
         return attempt.token
     }
 
-    /// One excerpt, and the attempt that it belongs to; that is `nil` if nothing has run yet.
+    /// Reads one excerpt and its attempt, which is `nil` if nothing has run yet.
     func excerpt(
         of wanted: FencingToken?, from start: LogStart, wait: Duration = .zero
     ) async throws -> (chunk: LogChunk, attempt: FencingToken?) {
@@ -87,7 +86,7 @@ struct LogSource: Sendable {
         }
     }
 
-    /// The task or chunk, once it fulfils a condition or the time is up.
+    /// Waits up to `limit` for `condition`, and returns the task's or chunk's status.
     func status(
         waitAtMost limit: Duration, until condition: @escaping @Sendable (TaskStatus) -> Bool
     ) async throws -> TaskStatus? {
@@ -95,7 +94,7 @@ struct LogSource: Sendable {
         return try await driver.task(task, waitAtMost: limit, until: condition)
     }
 
-    /// Rereads after an attempt ends, since its node may have more output than the replica.
+    /// Rereads a log after the attempt ends: its node may have more than the replica.
     private func readRest(_ query: LogQuery, _ attempt: FencingToken?, _ start: LogStart)
         async throws -> LogLook
     {
@@ -121,8 +120,8 @@ struct LogSource: Sendable {
             look.hasGap = look.hasGap || chunk.isCut
             return look
         }
-        // The attempt has not begun or is over: wait for the task's end or next attempt. A claim
-        // ends the wait too: its node keeps little output for a reader that arrives late.
+        // The attempt is over or has not begun: wait for the task's end or next claim. Waiting for
+        // the start could lose output, since nodes keep little for a late reader.
         var known = attempt
         if attempt == nil { known = try await self.status(waitAtMost: .zero) { _ in true }?.token }
         let goesOn: @Sendable (TaskStatus) -> Bool = { [known] in
@@ -144,7 +143,7 @@ struct LogSource: Sendable {
         if chunk.isCopy, chunk.entries.isEmpty, !chunk.isCut, !isOver, goesOn(status) {
             return try await readRest(query, attempt, start)
         }
-        // Report a cut log only once, when the reader moves on or finishes.
+        // Report a truncated log only once, at the next attempt or the task's end.
         if status.token != attempt || status.state.isTerminal {
             look.hasGap = look.hasGap || chunk.isCut
         }

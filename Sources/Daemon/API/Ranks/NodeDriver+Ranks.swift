@@ -16,7 +16,7 @@ extension NodeDriver {
         }
     }
 
-    /// A record's user-facing name, since users do not know the IDs of ranks.
+    /// The name of a task or rank in messages; users do not know ranks' IDs.
     func name(of id: TaskID) async throws -> String {
         let part = try await read { $0.spec(of: id)?.ranks?.part }
         return part.map { "rank \($0.number) of task \($0.task)" } ?? "task \(id)"
@@ -26,7 +26,7 @@ extension NodeDriver {
     func renaming(_ id: TaskID, in refusal: Refusal) async throws -> Refusal {
         let name = try await name(of: id)
         guard name != "task \(id)" else { return refusal }
-        // The state of a rank's own record means nothing to users.
+        // Say only "not running": a rank's internal state would confuse users.
         if refusal.code == .conflict, try await read({ $0.task(id)?.state }) != .running {
             return Refusal(.conflict, "\(name) is not running")
         }

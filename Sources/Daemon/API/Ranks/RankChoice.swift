@@ -3,14 +3,14 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// The ranks that a request is about: the one in its parameter `rank`, or else all.
+/// The ranks that a request selects with `rank`; all by default.
 struct RankChoice: Sendable {
     let task: TaskID
     private let spec: RankSpec
     private let named: Int?
     private let driver: NodeDriver
 
-    /// How long to wait for a rank's start or end to reach this node.
+    /// How long to wait for this node to learn of a rank's start or end.
     private static let newsWaitMax: Duration = .seconds(2)
 
     /// Parses a request; `nil` if the task has no ranks and no `rank` is given.
@@ -32,7 +32,7 @@ struct RankChoice: Sendable {
 
     var numbers: Range<Int> { named.map { $0..<$0 + 1 } ?? 0..<spec.count }
 
-    /// The record of the named rank, or of rank 0, whose container a request goes to.
+    /// The task ID of the selected rank's container; rank 0's by default.
     func container(for use: TaskSubject.ContainerUse) async throws -> TaskID {
         guard let named, named > 0 else { return task }
         guard use != .attach else { throw Refusal(.noInput, "only rank 0 takes input") }
@@ -48,7 +48,7 @@ struct RankChoice: Sendable {
             "rank \(named) of task \(task) is not running (\(rank.state.rawValue))")
     }
 
-    /// Signals the running ranks; with a launcher only rank 0, which forwards the signal.
+    /// Signals the running ranks, or only rank 0 if its launcher forwards signals.
     func signal(_ number: Int32, audit: AuditEntry) async throws {
         let status = try await started()
         let targets = status.ranks[spec.hasLauncher && named == nil ? 0..<1 : numbers]
@@ -58,7 +58,7 @@ struct RankChoice: Sendable {
             let state = named.map { status.ranks[$0].state.rawValue } ?? status.state.rawValue
             throw Refusal(.conflict, "\(subject) \(task) is not running (\(state))")
         }
-        // Signal concurrently: once one rank dies, the others are stopped.
+        // Signal all ranks at once: as soon as one dies, the cluster stops the others.
         let misses = try await withThrowingTaskGroup(of: Refusal?.self) { group in
             for rank in targets { group.addTask { try await send(number, to: rank, audit) } }
             var misses: [Refusal] = []
@@ -88,7 +88,7 @@ struct RankChoice: Sendable {
         }
     }
 
-    /// The task, once ranks that are starting are known to run.
+    /// The task's status, after a short wait for starting ranks to run.
     private func started() async throws -> TaskStatus {
         let status = try await driver.task(task, waitAtMost: Self.newsWaitMax) {
             ![.ready, .running].contains($0.ranks[0].state)

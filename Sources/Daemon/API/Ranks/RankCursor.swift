@@ -4,7 +4,7 @@ import Model
 struct RankCursor: Equatable {
     /// Rank 0's token.
     let attempt: FencingToken
-    /// One position per rank read; `nil` (empty as text) until its tail is located.
+    /// Each rank's log position; `nil` until the start of its tail is found.
     var places: [LogCursor?]
 
     var text: String {

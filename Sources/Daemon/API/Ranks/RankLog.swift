@@ -16,7 +16,7 @@ struct RankLog: Sendable {
     /// Why output of the present attempt is missing.
     private var failure: Refusal?
 
-    /// How long to wait for other ranks' attempt rows after rank 0's.
+    /// How long to wait for the other ranks' claims to arrive after rank 0's.
     private static let rowWaitMax: Duration = .seconds(5)
 
     init(_ choice: RankChoice, _ request: Request, _ driver: NodeDriver) async throws {
@@ -57,7 +57,7 @@ struct RankLog: Sendable {
             let next = task.loggedAttempt(after: known)
             isUnread = next != nil
             if let next {
-                // `tail` applies to what was written before the request.
+                // Apply `tail` only to an attempt that began before the request.
                 let place: LogCursor? = known == nil && wait == .zero ? nil : .beginning
                 cursor = RankCursor(attempt: next, places: choice.numbers.map { _ in place })
                 failure = nil
@@ -111,7 +111,7 @@ struct RankLog: Sendable {
             ) { node in
                 let all = node.ranks(of: attempt.task, attempt: attempt.token)
                 let isOver = node.task(attempt.task)?.isOver(attempt.token) != false
-                // No other rank starts before rank 0.
+                // Rank 0 starts first, so if it never did, no rank ran.
                 let mayHaveRun = !isOver || all.first?.attempt?.started != nil
                 let ranks = all.filter {
                     numbers.contains($0.number) && (mayHaveRun || $0.hasContainer)

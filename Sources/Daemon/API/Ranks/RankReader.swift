@@ -13,7 +13,7 @@ struct RankReader: Sendable {
     /// Why the rest of the output is missing.
     private(set) var failure: Refusal?
 
-    /// Rank 0's container, which names the attempt.
+    /// Rank 0's container ID, which identifies the attempt.
     private let attempt: ContainerID
     private let query: LogQuery
     private let source: LogSource
@@ -36,7 +36,7 @@ struct RankReader: Sendable {
         source = LogSource(driver: driver, task: rank.id)
     }
 
-    /// The frames of the next excerpt; a follower gets none after `APIPaths.silenceMax` without output.
+    /// The next frames; when following, empty after `APIPaths.silenceMax` without output.
     mutating func next() async throws -> [LogFrame] {
         guard let token = rank.attempt?.token else {
             return giveUp(Refusal(.notFound, "this node does not know where it ran"))
@@ -68,7 +68,7 @@ struct RankReader: Sendable {
         }
         place = chunk.next
         let (entries, isPast) = query.filter.apply(to: chunk.entries)
-        // A log replica's end is not final: the rank runs on while its daemon restarts.
+        // Reaching a replica's end is only a stall: the rank's daemon may be restarting.
         let isStalled = chunk.entries.isEmpty && (found == nil || chunk.isCopy)
         // If the rank's node reported an exit, it should be reachable soon, so wait for it.
         let patience = chunk.isCut ? LogSource.returnTimeMax : .zero

@@ -15,7 +15,7 @@ extension TaskStatus {
 }
 
 extension TaskView {
-    /// Adds what is kept of the task's checkpoint folders, and the warnings about them.
+    /// Adds the task's checkpoints and their warnings.
     mutating func addCheckpoints(of task: TaskStatus) {
         guard let spec = task.spec.checkpoint else { return }
         checkpoint = task.checkpoint.map { CheckpointView($0, spec) }
@@ -34,7 +34,7 @@ extension CheckpointView {
             folder: spec.folder, files: TreeView(checkpoint.tree),
             time: Quantities.text(checkpoint.time), final: checkpoint.isFinal)
         (name, token) = (checkpoint.name, "\(checkpoint.token)")
-        // With live sync, `folder` is all of `/work`, which `folders` does not list.
+        // Add `folder` if `folders` lacks it, as with live sync, where it is all of `/work`.
         folders = (spec.folders.contains(spec.folder) ? [] : [spec.folder]) + spec.folders
     }
 
@@ -52,7 +52,7 @@ extension CheckpointView {
 }
 
 extension CheckpointWarningView {
-    /// The task's warning, if any; a complete task that emptied its checkpoint gets none.
+    /// The task's checkpoint warning, unless it completed and just emptied the folder.
     init?(of task: TaskStatus) {
         guard let failure = task.checkpointWarning else { return nil }
         if failure.cause == .empty, task.state == .complete, task.checkpoint != nil { return nil }

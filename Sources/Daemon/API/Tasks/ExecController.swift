@@ -13,7 +13,7 @@ struct ExecController: Sendable {
     private static let absenceMax: Duration = ExecSessionCommand.silenceMax
     /// How long one read waits for output; a disconnected client is noticed after it.
     private static let readWait: Duration = .seconds(2)
-    /// The keepalive interval that stops a blocked client's session from timing out.
+    /// The keepalive interval for a session whose client has stopped reading.
     static let presenceInterval: Duration = ExecSessionCommand.silenceMax / 4
     /// How long a request to attach waits for its task to run.
     private static let attachWait: Duration = .seconds(10)
@@ -104,7 +104,7 @@ struct ExecController: Sendable {
                 continue
             }
             let (lines, next) = try encode(answer)
-            // Keep the session alive during the write; rereading an offset discards no output.
+            // Reread the same offset as a keepalive while writing; this discards nothing.
             let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
             try await write(lines)

@@ -4,7 +4,7 @@ import Hummingbird
 import Model
 import Runner
 
-/// Warnings about a task or schedule that was accepted in a degraded state.
+/// Warnings for a submission, such as too few copies or no quorum.
 struct Receipt: Sendable {
     /// Why the task waits, if an operator may have to act.
     let wait: WaitView?
@@ -16,7 +16,7 @@ struct Receipt: Sendable {
 
     init(for task: TaskID, copies: Int, ack: String?, on node: Node) {
         let report = node.waits(at: NodeDriver.now)
-        // A schedule has no wait of its own, so check for cluster-wide obstacles.
+        // A schedule never waits, so report what would block its runs on every node.
         let reason = report.wait(of: task) ?? report.obstacleEverywhere(to: task)
         wait = reason.flatMap { Self.lastingWaits.contains($0.kind) ? WaitView($0) : nil }
         let members = node.nodes(at: NodeDriver.now).count { $0.state != .left }
@@ -33,7 +33,7 @@ struct Receipt: Sendable {
         if let text = wait?.text { notices.append(text) }
     }
 
-    /// Answers with the task that the node has accepted, and with `notices` before the receipt's own.
+    /// Responds with the accepted task, `notices`, and then the receipt's warnings.
     static func response(
         to reply: NodeReply, ack: String?, notices: [String] = [], _ caller: Caller,
         _ driver: NodeDriver

@@ -8,7 +8,7 @@ struct ResultController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// How many result pages the node marks in one step, during which it does nothing else.
+    /// The most result pages marked per request to the core, which blocks meanwhile.
     private static let pagesAtOnceMax = 8
 
     init(_ driver: NodeDriver, _ finder: TaskFinder) {
@@ -74,7 +74,7 @@ struct ResultController: Sendable {
         return .accepted
     }
 
-    /// The results of a retry include those of the arrays that it continues.
+    /// This task's ID and, for a retried array, those of the arrays it continues.
     private func withEarlierArrays(_ id: TaskID) async throws -> [TaskID] {
         try await driver.read { [id] + ($0.spec(of: id)?.retried.map(\.id) ?? []) }
     }

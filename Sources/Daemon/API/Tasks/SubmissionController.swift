@@ -10,7 +10,7 @@ struct SubmissionController: Sendable {
     private let rules: SubmissionRules
     private let trees: ClusterTrees
 
-    /// How long a retry waits for the confirmation of an end that is already shown.
+    /// How long a retry waits for the lock to confirm the original task's end.
     private static let confirmationWaitMax: Duration = .seconds(5)
 
     init(
@@ -86,7 +86,7 @@ struct SubmissionController: Sendable {
         return (id, retry)
     }
 
-    /// The checkpoint or set-aside folder that a user has chosen, of a task or of one of its members.
+    /// Finds a task's or array member's checkpoint by name, even if set aside.
     private func checkpoint(named name: String, of task: TaskStatus, _ member: ArrayMember?)
         async throws -> Checkpoint
     {
@@ -106,7 +106,7 @@ struct SubmissionController: Sendable {
                 + "client status \(subject)")
     }
 
-    /// Submits a task, and answers with `notices` before those of the node.
+    /// Submits a task; the reply has `notices`, then the node's own.
     private func store(
         _ requested: TaskSpec, id: TaskID?, ack: String?, notices: [String], _ context: APIContext
     ) async throws -> Response {
@@ -117,7 +117,7 @@ struct SubmissionController: Sendable {
             to: reply, ack: ack, notices: notices, context.caller, driver)
     }
 
-    /// Replaces abbreviations by whole IDs; the node itself refuses a whole ID that it does not know.
+    /// Expands abbreviated parent IDs; the core rejects unknown full IDs.
     private func resolvingParents(of views: [DependencyView]?) async throws -> [DependencyView]? {
         guard var views, views.count <= Dependency.countMax else { return views }
         for (position, view) in views.enumerated() where TaskID(view.task) == nil {

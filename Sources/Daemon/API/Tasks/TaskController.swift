@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// Tasks that exist: their status, why they wait, what they use, and canceling them.
+/// Serves existing tasks' status, wait reasons, usage and cancellation.
 struct TaskController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
@@ -13,7 +13,7 @@ struct TaskController: Sendable {
 
     /// The longest that one request may wait for a task.
     static let waitMax: Duration = .seconds(60)
-    /// How long to delay reporting a task's end while its log, its only output, is copied.
+    /// How long to delay reporting a task's end until its log is copied, if it has no files.
     private static let logCopyWaitMax: Duration = .seconds(2)
     /// How many times the lock is asked to close an array member, a second apart.
     private static let memberCancelRoundsMax = 10
@@ -78,7 +78,7 @@ struct TaskController: Sendable {
         }
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs = await trees.check(view.outputs, files.digest)
-            // A returning node has restored a copy of the removed result.
+            // The result was marked removed, but a node has come back with a copy.
             if view.outputs?.lost == false, let results = view.results, results.state == .removed,
                 results.total.count == 1
             {
@@ -151,10 +151,10 @@ struct TaskController: Sendable {
         return try .json(view)
     }
 
-    /// Explains a wait; finding the queue position scans the table, so it uses a snapshot.
+    /// Explains why a task waits, scanning a table snapshot for its queue position.
     func why(_ context: APIContext) async throws -> Response {
         let subject = try await finder.subject(of: context)
-        // A stale reply is shared among callers, so it must not depend on the caller.
+        // With `stale`, the reply is cached for all callers, so ignore who asks.
         let caller = context.query.has("stale") ? nil : context.caller
         let encode = { @Sendable in
             try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
@@ -185,7 +185,7 @@ struct TaskController: Sendable {
 
     /// Returns once the lock has closed a waiting member, so that it can never start.
     private func cancel(_ member: ArrayMember, audit: AuditEntry?) async throws {
-        // Retry: the lock does not reply while a node holds the chunk, which it may release.
+        // Retry: the lock does not reply while a node holds the chunk, which may be released.
         for round in 0..<Self.memberCancelRoundsMax {
             try await driver.ask(.cancelMember(member.chunk), audit: round == 0 ? audit : nil)
             let chunk = try await driver.chunk(member.chunk, waitAtMost: .seconds(1)) {
@@ -251,7 +251,7 @@ struct TaskController: Sendable {
 }
 
 extension TaskSubject {
-    /// The ID to explain a wait by: a member's chunk if it has a row, else its array.
+    /// The task whose wait to explain; for a member, its claimed chunk or else its array.
     fileprivate func waiter(in node: Node) -> TaskID {
         switch self {
         case .task(let id), .array(let id): return id

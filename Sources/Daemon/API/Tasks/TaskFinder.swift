@@ -16,7 +16,7 @@ enum TaskSubject: Sendable {
     }
 }
 
-/// Finds the tasks that users name by a part of their ID.
+/// Resolves abbreviated task IDs.
 struct TaskFinder: Sendable {
     private let driver: NodeDriver
 

@@ -7,10 +7,10 @@ struct TaskRetry: Sendable {
     /// Notes for the user on how the retry differs from the original.
     private(set) var notices: [String] = []
 
-    /// Plans the retry of a task, of an array, or of the one member of `task` that `only` names.
+    /// Plans the retry of a task, an array, or the array's member `only`.
     ///
-    /// `incomplete` has the members of an array that failed, were lost or were canceled.
-    /// With a checkpoint to `start` from, a single task may also be complete, or still open.
+    /// `incomplete` lists the members that failed, were lost or were canceled. Given a checkpoint
+    /// `start`, even a complete or unfinished task can be retried.
     init(
         of task: TaskStatus, incomplete: MemberIndices, only member: UInt32?,
         from start: Checkpoint?
@@ -54,8 +54,8 @@ struct TaskRetry: Sendable {
 
     /// Starts the retry from a checkpoint that the user chose.
     ///
-    /// The retry waits for an unfinished original. Canceling the original first would take a final
-    /// checkpoint, which could displace the chosen one.
+    /// If the original still runs, the retry waits for it. Requiring a cancel first would save a
+    /// final checkpoint, which could evict the chosen one.
     private mutating func resume(_ task: TaskStatus, member: UInt32?, from start: Checkpoint) {
         notices.append("the retry resumes from checkpoint \(start.name) of \(start.time)")
         if let member {
@@ -157,7 +157,7 @@ struct TaskRetry: Sendable {
 
     /// The dependencies that are still open, that supply files, or that decide which members run.
     private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
-        // If the task ran, all its dependencies were met, even if the parents are now collected.
+        // A task that ran had all its dependencies met, even by parents now collected.
         var remaining: [Dependency] = []
         for status in task.dependencies {
             let (dependency, isMet) = (status.dependency, status.isMet || task.hasRun)
@@ -184,7 +184,7 @@ struct TaskRetry: Sendable {
     func isRepeated(by stored: TaskSpec) -> Bool {
         var stored = stored
         (stored.dependencies, stored.retried) = (spec.dependencies, spec.retried)
-        // A newer checkpoint may have reached this node since.
+        // Ignore which checkpoint: a newer one may have arrived since that request.
         if stored.checkpoint?.startTrees.isEmpty == spec.checkpoint?.startTrees.isEmpty {
             stored.checkpoint = spec.checkpoint
         }

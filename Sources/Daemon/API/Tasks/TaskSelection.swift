@@ -19,7 +19,7 @@ struct TaskSelection: Hashable, Sendable {
     /// Leaves out this task and all that were submitted later.
     private var before: TaskID?
     private let isNewestFirst: Bool
-    /// Whether the limit keeps the tasks that were submitted first.
+    /// Whether the limit keeps the oldest tasks.
     private let keepsOldest: Bool
     /// Whether a recently cached selection is acceptable.
     private let allowsStale: Bool
@@ -50,7 +50,7 @@ struct TaskSelection: Hashable, Sendable {
         }
     }
 
-    /// Whether the tasks must be found before the first is written; otherwise the table is streamed.
+    /// Whether the table must be scanned before replying, rather than streamed.
     var needsScan: Bool {
         !window.isWhole || before != nil || isNewestFirst || !search.words.isEmpty
             || search.node != nil || search.isArray != nil || search.isUnfetched

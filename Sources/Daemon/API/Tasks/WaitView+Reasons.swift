@@ -17,7 +17,7 @@ extension WaitView {
             caller?.maySeeDetails(of: node.spec(of: task)?.submitter) == true,
             let cause = node.startFailure(of: task)
         {
-            // Gathering ranks does not count as an attempt.
+            // Say "try" for multi-node tasks: a failed gathering is not an attempt.
             let noun = node.spec(of: task)?.ranks == nil ? "attempt" : "try"
             wait.reason += " (last \(noun): \(cause))"
         }
