@@ -35,7 +35,7 @@ export const asAPIError = (error) =>
 /** @type {APIError | null} */
 let refusal = null;
 
-/** Why the node does not accept this page's credentials. Nothing is polled meanwhile, as nodes limit wrong tokens. */
+/** Why the node refused this page's credentials. Polling then stops, as nodes rate-limit wrong tokens. */
 export const authenticationError = () => refusal;
 
 export const hasToken = () => sessionStorage.getItem(TOKEN_KEY) !== null;

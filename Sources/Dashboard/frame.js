@@ -11,7 +11,7 @@ export function onRedraw(action) {
   draw = action;
 }
 
-/** Asks for the page to be drawn. Browsers give no frames to a hidden tab. */
+/** Asks for the page to be drawn. A hidden tab is not drawn. */
 export function redraw() {
   if (isScheduled) return;
   isScheduled = true;

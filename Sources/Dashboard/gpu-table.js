@@ -40,7 +40,7 @@ export function gpuPanel(nodes) {
 }
 
 /**
- * A task's GPUs with their current use, or else that of the whole run.
+ * A task's GPUs with their current use, or else their use over the run.
  * @param {NonNullable<Task["gpus"]>} usage
  * @param {Card[]} now
  */

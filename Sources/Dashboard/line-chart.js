@@ -59,7 +59,7 @@ export function lineChart(traces, bands, { since, until, left, width }) {
   const titlesHeight = traces.some(({ title }) => title) ? TITLE_HEIGHT : 0;
   const height = bands.reduce((sum, band) => sum + band.height + BAND_GAP, titlesHeight - BAND_GAP);
   const timeText = until - since > DAY_MS ? dateTime : clock;
-  // Identify samples by trace position: the first trace gains a title when a second appears.
+  // Use the trace's index in sample IDs, since its title changes when a second trace appears.
   const targets = traces.flatMap(({ samples, title }, position) => samples.map((sample) => ({
     id: `${position} ${sample.time_ms}`, x: x(sample.time_ms), y: 0, width: 0, height,
     describe: () =>

@@ -3,7 +3,7 @@
 export const LINES_MAX = 2000;
 /** Longer lines are broken. */
 const LINE_LENGTH_MAX = 2000;
-/** Limits logs with long lines, which browsers are slow to lay out. */
+/** The most characters kept; browsers lay out long lines slowly. */
 const LENGTH_MAX = 400_000;
 
 /** Terminal sequences, also unfinished ones at the end: CSI (colours, cursor), OSC (titles, links), and short ones. */

@@ -47,7 +47,7 @@ export class LogStream {
     });
   }
 
-  /** Gives up the connection; a browser has only six for all tabs. */
+  /** Closes the connection; a browser allows only six per host. */
   pause() {
     this.#abort?.abort();
   }

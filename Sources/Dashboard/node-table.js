@@ -52,7 +52,7 @@ export const countedResources = (node) =>
 export const gaugeKey = () => h("span.key", meter(1), "reserved", meter(0, 1), "used");
 
 /**
- * Shows versions only if they differ.
+ * A table of nodes, with versions only if they differ.
  * @param {ClusterNode[]} nodes
  * @param {ClusterNode[]} all the whole cluster, if only some of it is listed
  */

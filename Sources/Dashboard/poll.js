@@ -105,7 +105,7 @@ async function load(path, source) {
   try {
     const response = await request(path, { signal: abort.signal });
     const data = await response.json();
-    // Latency only lowers the measured clock offset, so keep the largest, unless a clock has jumped.
+    // Latency makes the clock offset look smaller, so keep the largest seen, unless a clock jumped.
     const offset = data.now_ms - Date.now();
     if (offset > clockOffset || offset < clockOffset - TIMEOUT_MS) clockOffset = offset;
     source.result = { data, headers: response.headers, updated: Date.now() };

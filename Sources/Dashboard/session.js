@@ -32,7 +32,7 @@ export const mayRead = (task) => access().data?.role === "read" || mayChange(tas
  * @param {import("./api.js").APIError} error
  */
 export function signIn(error) {
-  // Only the TLS listener takes tokens. Any other refusal came through `client dashboard`.
+  // Only HTTPS takes tokens. Over HTTP, the page is served by `client dashboard`.
   if (location.protocol !== "https:") {
     return h("section.panel.sign-in",
       h("h1", "This session has ended"),

@@ -21,7 +21,7 @@ import {
 /** How many rows of attempts, parents and the like are shown. */
 const ROWS_MAX = 100;
 const COMMAND_LENGTH_MAX = 20_000;
-/** A rank in these states has not run unless it has a start time; a lost rank may have. */
+/** In these states, a rank without a start time never ran; a lost rank may have. */
 const UNSTARTED_STATES = ["waiting", "claimed", "ready", "stopped"];
 
 /** @param {import("./route.js").Route} route */

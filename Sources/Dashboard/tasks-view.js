@@ -1,4 +1,4 @@
-// All tasks or all arrays, newest first. The node searches and pages, so the page holds 50 however many there are.
+// All tasks or all arrays, newest first. The node searches and paginates, so the page holds only 50.
 
 import { failingArraysPanel } from "./attention.js";
 import { h, isInUse } from "./dom.js";

@@ -8,7 +8,7 @@ import { clock, duration, number, plural, shorten, visible } from "./text.js";
 
 const LANE_HEIGHT_MAX = 18;
 const BAND_PADDING = 4;
-/** The times are at the top, where they stay in view however many nodes follow. */
+/** The time axis is at the top, to be visible even with many nodes. */
 const AXIS_HEIGHT = 16;
 
 /** @type {Map<string, number>} The lane of each bar in the last drawing, so that bars do not jump. */

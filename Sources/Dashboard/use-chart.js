@@ -130,7 +130,7 @@ const bands = ({ cpus, memory }, markTitle) => [
   {
     title: "CPU, in cores", tone: "busy", height: 96, value: (sample) => sample.cpus,
     describe: (value) => plural(value, "core"), tick: number,
-    // A task at its limit measures slightly above it, which must not double the scale.
+    // Allow 5 % over a round number, so a task just above its limit doesn't double the scale.
     ceiling: (most) => ceiling(most * 9.5) / 10,
     mark: cpus ? { value: cpus, title: `${number(cpus)} ${markTitle}` } : undefined,
   },

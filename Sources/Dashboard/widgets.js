@@ -47,7 +47,7 @@ export const empty = (text, command) => h("div.empty", h("p", text), command && 
  * @returns {Child}
  */
 export function loaded({ data, error }, show) {
-  // A page-wide warning covers an unreachable node, but not the timeout of a single request.
+  // Don't repeat the page-wide "unreachable" warning, but do show a lone request's timeout.
   const isCovered = data && error?.isUnreachable && (isStale() || error.code !== "timeout");
   const failure = error && !isCovered && callout("bad", capitalize(error.message));
   if (data === undefined) return [failure || h("div.empty.loading", "Loading…")];
@@ -74,7 +74,7 @@ export function table(columns, items, keyOf) {
 }
 
 /**
- * Quiet text after a name in a table.
+ * Muted text after a name in a table.
  * @param {string | null | undefined | false} text
  * @param {string} [classes]
  */

@@ -45,7 +45,7 @@ package enum Action: TargetAction {
     indirect case containerEnded(ContainerID, ContainerEvent)
     /// Keep the tail of this container's log on other nodes.
     case replicateLog(ContainerID)
-    /// A container without a lease has ended; the guard and session may be waiting for that.
+    /// An unleased container ended, which may unblock a new session or guard deadline.
     case unleasedContainerEnded
     /// Resume a frozen container if the lock allows it.
     case resumeIfHeld(ContainerID)

@@ -83,7 +83,7 @@ package struct Executor: Sendable {
                 + logs.treeUnavailable(tree, table, membership, &counter, at: now)
                 + checkpoints.rounds.unavailable(tree, cause: cause)
         case .unavailable(.image(let image), let detail):
-            // Nothing has run. Another node may have the image, or this one may get it later.
+            // Not a task failure: another node may have the image, or it may arrive later.
             let cause = OutcomeReason.Cause.imageMissing(digest: image.short, detail)
             return supervisor.imageFailed(image).map { .containerEnded($0, .vanished(cause.text)) }
         }

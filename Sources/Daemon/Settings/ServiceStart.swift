@@ -2,10 +2,10 @@ import OperatingSystem
 import NodeIO
 import Secrets
 
-/// Checks the start of the machine's own node: the one that the systemd unit runs.
+/// Startup checks for the node that the systemd unit runs.
 ///
-/// Units before 0.3.0 overrode the data directory in their environment file, so an upgraded machine
-/// can have its node in the usual directory while the file names another.
+/// Units before 0.3.0 ignored the data directory set in their environment file. After an upgrade,
+/// the node may thus be in the default directory while the file names another.
 struct ServiceStart {
     private let directory: String
     private let file: ServiceFile
@@ -18,7 +18,7 @@ struct ServiceStart {
         environment["STATE_DIRECTORY"]?.split(separator: ":").contains(usual[...]) == true
     }
 
-    /// `nil` unless the unit runs the daemon, or the directory is the one that it would use.
+    /// `nil` unless the systemd unit runs the daemon, or `directory` is the unit's.
     init?(directory: String, environment: [String: String]) {
         file = ServiceFile()
         guard Self.isUnit(environment) || directory == file.dataDirectory else { return nil }

@@ -3,9 +3,9 @@ import Foundation
 import NodeIO
 import Runner
 
-/// The options of one start, saved so that the next start can warn of missing ones.
+/// One start's options, saved so that the next start can warn of missing ones.
 ///
-/// They are never applied: omitting an option must revoke its permission.
+/// Saved options are never applied: omitting one must revoke what it allowed.
 struct StartRecord: Codable, Equatable {
     private let options: OptionTexts
     /// Whether the systemd unit ran the daemon.
@@ -44,7 +44,7 @@ struct StartRecord: Codable, Equatable {
         }
     }
 
-    /// Warns of options removed or narrowed since `former`; a new value is deliberate.
+    /// Warns of options or list values dropped since `former`, but not of changed values.
     func warning(after former: StartRecord) -> String? {
         let lost = DaemonOptions.flags.filter { flag in
             guard flag.name != "config", let before = former.options[flag.name] else {
@@ -65,7 +65,7 @@ struct StartRecord: Codable, Equatable {
             + lost.map(former.words).joined(separator: " ") + " (to get them back, \(remedy))"
     }
 
-    /// An option as it is typed in a shell.
+    /// An option as typed in a shell.
     private func words(of flag: DaemonFlag) -> String {
         guard flag.form != .toggle else { return "--\(flag.name)" }
         return (options[flag.name] ?? [])

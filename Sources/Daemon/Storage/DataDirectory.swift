@@ -33,12 +33,12 @@ struct DataDirectory: ~Copyable {
     /// How many times the lock is tried, 20 ms apart.
     private static let lockTriesMax = 25
 
-    /// Locks with retries: a just-killed daemon's child holds the lock between fork and exec.
+    /// Locks with retries, since a killed daemon's child may hold the lock until its exec.
     private static func lock(_ path: String) throws -> Descriptor {
         for attempt in 1...lockTriesMax {
             let descriptor = Descriptor(path: "\(path)/lock", O_RDWR | O_CREAT)
             guard let descriptor else { throw unusable(path, "could not write to the directory") }
-            // Compare inodes: a failed start may have unlinked the file, voiding the lock.
+            // A failed start may have unlinked the lock file, so check that its inode is current.
             if flock(descriptor.number, LOCK_EX | LOCK_NB) == 0,
                 Files.inode("\(path)/lock") == Files.inode("/proc/self/fd/\(descriptor.number)")
             {
@@ -158,9 +158,9 @@ struct DataDirectory: ~Copyable {
         return MachineBoot(mark(of: try String(contentsOfFile: kernel, encoding: .utf8)))
     }
 
-    /// A hash of the machine's ID and the directory's inode, which differs for a copied directory.
+    /// A hash of the machine ID, hardware UUID and directory inode, to detect copies.
     ///
-    /// A whole disk cloned to another (virtual) machine differs by the hardware UUID.
+    /// A copied directory has another inode, and a cloned disk another UUID.
     var machineID: MachineID {
         var text = "\(Files.inode(path))"
         for file in ["/etc/machine-id", "/sys/class/dmi/id/product_uuid"] {

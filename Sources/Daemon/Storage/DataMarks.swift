@@ -38,7 +38,7 @@ struct DataMarks {
                 : "choose another directory")
     }
 
-    /// Notes this machine and build, and returns a warning if the directory was another host's.
+    /// Records this host and build; returns a warning if the directory was another host's.
     func leave(_ own: BuildStamp = ownBuild) -> String? {
         let owner = HostIdentity(owning: directory)
         if owner != host { write(host.text, to: HostIdentity.fileName) }

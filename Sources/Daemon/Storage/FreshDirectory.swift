@@ -12,7 +12,7 @@ final class FreshDirectory: Sendable {
     private let made: [String]
     private let hasRun = Atomic(false)
 
-    /// Entries ignored in an "empty" directory; a rootless daemon makes some before re-exec.
+    /// Entries that an "empty" directory may have; a rootless daemon makes some before re-exec.
     private static let blank: Set<String> = ["lock", "run", lostAndFound]
     private static let lostAndFound = "lost+found"
 
@@ -36,7 +36,7 @@ final class FreshDirectory: Sendable {
         where DataDirectory.isOurs(name) && name != "lock" && name != FreshDirectory.lostAndFound {
             try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
         }
-        // Unlink the lock last, while held: a waiter then sees it is gone and makes a new one.
+        // Unlink the lock file last, still locked, so that a waiting daemon makes a new one.
         unlink("\(path)/lock")
         for directory in made.reversed() { rmdir(directory) }
     }

@@ -3,7 +3,7 @@ import NodeIO
 import OperatingSystem
 import Secrets
 
-/// A rootless node's data directory when home is on the network, which can't hold image layers.
+/// A rootless node's local data directory, since a network home can't hold image layers.
 enum LocalFolder {
     static let path = "/var/tmp/magpie-\(geteuid())"
     static let advice =

@@ -48,7 +48,7 @@ struct CallingTask: Sendable {
             return spec.account == other.account
         }
         let (own, wanted) = (spec.options, other.options)
-        // An image picks the default user and maps user names, so compare root file systems too.
+        // The image defines the default user and user names, so the images must match too.
         let isRoot = own.user == nil && spec.rootfs == .host
         return (isRoot || own.user == wanted.user && spec.rootfs == other.rootfs)
             && (wanted.hasUserNamespace || !own.hasUserNamespace)

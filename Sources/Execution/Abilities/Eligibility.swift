@@ -50,7 +50,7 @@ package struct Eligibility: Sendable {
         return reasons
     }
 
-    /// Why a member can't run the task, by its metadata; a drain is listed only if nothing else is.
+    /// Why a member's metadata rules out the task; a drain is listed only as the sole reason.
     package static func reasons(against spec: TaskSpec, on member: NodeMetadata) -> [Ineligibility]
     {
         let reasons = Eligibility(member, assuming: true).reasons(against: spec)
@@ -58,7 +58,7 @@ package struct Eligibility: Sendable {
         return [.drained(state: drain.stateName, reason: drain.reason)]
     }
 
-    /// Whether nothing that a member advertises keeps it from running the task.
+    /// Whether a member's metadata allows it to run the task.
     package static func mayRun(_ spec: TaskSpec, on member: NodeMetadata) -> Bool {
         reasons(against: spec, on: member).isEmpty
     }

@@ -11,7 +11,7 @@ package enum Ineligibility: Hashable, Sendable {
     case troubled(NodeTrouble)
     /// The node's machine lacks something that the task needs.
     case faulty(MachineFault)
-    /// The node does not advertise what it allows; `release` is set if it is too old to.
+    /// The node does not advertise what it allows; `release` is its version if too old.
     case unconfirmed(release: String?)
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)
@@ -62,7 +62,7 @@ package enum Ineligibility: Hashable, Sendable {
 }
 
 extension Ineligibility: CustomStringConvertible {
-    /// The reason as a predicate, to follow "the node" or a node's name.
+    /// The reason as a verb phrase, to follow "the node" or a node's name.
     package var description: String {
         switch self {
         case .noTasks: "runs no tasks: it was started with --no-tasks"
@@ -122,7 +122,7 @@ extension Ineligibility {
         case .drained: "run 'client nodes resume \(node)' when its maintenance is over"
         case .missingLabel(let label) where label.starts(with: "shared-dir="):
             restart(with: "shared-dir", String(label.dropFirst("shared-dir=".count)))
-        // The GPU label comes from the driver, so adding it by hand would not help.
+        // The GPU driver supplies this label, so don't advise adding it by hand.
         case .missingLabel(let label) where label.hasPrefix(GPULabel.prefix):
             "ask for another model of GPU ('client nodes --gpus' lists them)"
         case .missingLabel(let label): restart(with: "label", label)

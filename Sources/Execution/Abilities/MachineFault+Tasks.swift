@@ -5,7 +5,7 @@ extension MachineFault {
     /// Whether this fault keeps a node with these labels from running the task.
     func obstructs(_ spec: TaskSpec, labels: [String]) -> Bool {
         switch kind {
-        // Other nodes fetch files and the logs of arrays from the node's port.
+        // These tasks need the node's port, where peers fetch their files and array logs.
         case .addressLost, .portClosed:
             spec.files != nil || spec.arrayRole != nil || spec.spansNodes
         case .rankPortsClosed: spec.spansNodes
@@ -22,7 +22,7 @@ extension MachineFault {
         }
     }
 
-    /// The fault as a predicate, to follow a node's name.
+    /// The fault as a verb phrase, to follow a node's name.
     package var predicate: String {
         switch kind {
         case .addressLost: "no longer has the address that it advertises"

@@ -30,7 +30,7 @@ package struct NodeAbilities: Sendable {
     private let grants: Grants
     /// The node's CPU architecture, if reported.
     let architecture: String?
-    /// Hashes of the system files that a peer lacks; `SystemFiles` has this node's.
+    /// Hashes of the system files that a peer lacks; for this node, see `SystemFiles`.
     private let missingFiles: [UInt32]
 
     /// This node's abilities.
@@ -60,7 +60,7 @@ package struct NodeAbilities: Sendable {
         if let report = member.report {
             flags = Flags(rawValue: report.abilities)
         } else {
-            // A member is ineligible only if it is drained or has --no-tasks.
+            // `isEligible` is false only with a drain or --no-tasks.
             let runsTasks = member.isEligible || member.drain != nil
             flags = runsTasks ? assumption ? Flags(rawValue: .max) : .runsTasks : []
         }
@@ -100,7 +100,7 @@ package struct NodeAbilities: Sendable {
         var report = NodeReport(abilities: flags.rawValue, grants: nil)
         report.architecture = architecture
         guard case .named(let directories, let capabilities) = grants else { return report }
-        // One set holds both: only directories begin with a slash.
+        // Directories and capabilities can share a set: only paths begin with a slash.
         report.grants = Set((directories + capabilities).map(Self.key)).sorted()
         return report
     }
@@ -124,7 +124,7 @@ package struct NodeAbilities: Sendable {
                 path == $0 || path.hasPrefix($0.hasSuffix("/") ? $0 : $0 + "/")
             }
         case .fingerprints(let allowed):
-            // The path itself, or a parent with or without its slash.
+            // Try the path and each parent, with and without a final slash.
             var prefix = Self.hash([])
             for byte in path.utf8 {
                 let longer = Self.hash(CollectionOfOne(byte), after: prefix)

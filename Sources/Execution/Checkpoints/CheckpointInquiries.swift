@@ -2,10 +2,10 @@ import Content
 import Model
 import Table
 
-/// Asks peers for a task's checkpoints after a grant, before the attempt chooses one.
+/// Asks peers for a newly claimed task's checkpoints, before the attempt chooses one.
 ///
-/// The lock's release can arrive before the table's update. An attempt that trusted its own table
-/// would start from an old checkpoint, and its first new one would supersede the later work.
+/// The claim may be granted before this node's table has the newest checkpoint. The attempt would
+/// then resume from an old one, and its own checkpoints would replace the newer work.
 package struct CheckpointInquiries: Sendable {
     /// Which members did not report their checkpoints.
     package struct Hearing: Sendable {
@@ -34,7 +34,7 @@ package struct CheckpointInquiries: Sendable {
         wait = timing.inquiryWait
     }
 
-    /// Asks `peers`, the reachable ones among `others`; ends with the supervisor's `resume`.
+    /// Asks `peers`, the reachable ones among `others`; then sends the supervisor `resume`.
     mutating func start(
         _ number: UInt64, for claim: ContainerID, peers: [NodeID], among others: [NodeID],
         at now: Instant

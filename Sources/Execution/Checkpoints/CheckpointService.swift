@@ -6,11 +6,11 @@ import Table
 
 /// A command to `CheckpointService`.
 package enum CheckpointCommand {
-    /// Ask the members for the task's checkpoints; ends with the supervisor's `resume`.
+    /// Ask peers for the task's checkpoints, then send the supervisor `resume`.
     case inquire(ContainerID)
     /// The program has started.
     case begin(ContainerID, TaskSpec)
-    /// The program has exited; ends with the supervisor's `checkpointTaken`.
+    /// The program has exited; take the final checkpoint, then send `checkpointTaken`.
     case finish(ContainerID, TaskSpec, ExitStatus)
     /// This many nodes store the attempt's periodic checkpoint.
     case copied(ContainerID, copies: Int)
@@ -20,9 +20,9 @@ package enum CheckpointCommand {
     case stored(ContainerID, CheckpointRequest, CheckpointResult)
     /// Tell the user something about the attempt's checkpoints.
     case remark(ContainerID, CheckpointRemark)
-    /// Run a checkpoint request on all ranks; ends with `stored`.
+    /// Run a checkpoint request on all ranks, then send `stored`.
     case startRound(ContainerID, CheckpointRequest)
-    /// Query rank 0, on this node, for its part; its program may have ended.
+    /// Ask the local rank 0 for its checkpoint part, even if its program has ended.
     case askOwn(PartQuery, CheckpointRequest.Occasion)
     /// A rank has reported its part of a checkpoint.
     case answered(PartAnswer)
@@ -144,7 +144,8 @@ package struct CheckpointService: Sendable {
             return inquiries.answered(number, by: peer, register)
         case .partQuery(let query):
             let rank = context.supervisor[query.container]
-            // Ignore the query if the rank is still starting, or has ended (its row shows that).
+            // Don't answer for a rank that is starting, or has ended; rank 0 sees an end in its
+            // row.
             guard rank?.phase ?? .running == .running else { return [] }
             return parts.asked(query, by: peer, rank?.endCause == nil ? rank?.spec : nil)
         case .partAnswer(let answer): return rounds.answered(answer, context.round)

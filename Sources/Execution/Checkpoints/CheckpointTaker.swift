@@ -5,10 +5,9 @@ import Table
 
 /// Takes the checkpoints of this node's attempts, and records them in the table.
 ///
-/// A periodic one is recorded once a second node has its tree, so it never displaces a checkpoint
-/// that would survive this node. A final one is recorded at once; `AttemptEndings` waits for its
-/// copy. With `--nodes`, rank 0 stores through `CheckpointRounds`, and other ranks take only their
-/// final part.
+/// A periodic one is recorded only once a second node has it, so losing this node leaves a usable
+/// checkpoint. A final one is recorded at once, and `AttemptEndings` waits for its copy. With
+/// `--nodes`, rank 0 uses `CheckpointRounds`, and other ranks take only their final part.
 package struct CheckpointTaker: Sendable {
     /// What the taker reads about the rest of the node, for one attempt.
     struct Context {
@@ -86,7 +85,7 @@ package struct CheckpointTaker: Sendable {
         return awaitInterval(id, context)
     }
 
-    /// Takes the final checkpoint; ends with the supervisor's `checkpointTaken`.
+    /// Takes the final checkpoint, then sends the supervisor `checkpointTaken`.
     mutating func finish(
         _ id: ContainerID, _ spec: TaskSpec, _ exit: ExitStatus, _ context: Context
     ) -> [Action] {
@@ -131,7 +130,7 @@ package struct CheckpointTaker: Sendable {
         // Keep the periodic result as a fallback for the final checkpoint.
         guard step != .finishing else { return discards }
         if case .notStored(let failure) = result {
-            // An interruption means that a rank is ending; the final checkpoint reports on it.
+            // Don't warn if an ending rank interrupted it; the final checkpoint follows.
             let warning = failure.cause == .interrupted ? [] : note(failure, of: id, context)
             return warning + awaitInterval(id, context)
         }
@@ -193,8 +192,8 @@ package struct CheckpointTaker: Sendable {
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
     ) -> [Action] {
         guard let attempt = attempts[id] else { return [] }
-        // Omit the base tree if it is damaged, or a pending tree makes "unchanged" ambiguous. Rank
-        // 0 keeps it despite a pending tree, since a round needs a base.
+        // Name no base tree if it is damaged, or if a newer one is pending ("unchanged" could mean
+        // either). Rank 0 ignores a pending tree, since its rounds need a base.
         let isClear = attempt.pending == nil || attempt.role == .rankZero
         let previous = isClear ? attempt.recorded?.tree.digest : nil
         var request = CheckpointRequest(
@@ -262,7 +261,7 @@ package struct CheckpointTaker: Sendable {
         return [.table(.writeCheckpoints(id.task, CheckpointRegister(checkpoint)))]
     }
 
-    /// Sets the task's checkpoint warning if it changed; only a newer checkpoint clears it.
+    /// Updates the task's checkpoint warning, which stays until a newer checkpoint.
     private func note(
         _ failure: CheckpointFailure, of id: ContainerID, sequence: UInt64? = nil,
         _ context: Context
@@ -279,8 +278,7 @@ package struct CheckpointTaker: Sendable {
 
     /// A sequence number above all that the attempt has used.
     ///
-    /// A crash may lose a number that peers have already seen, so it is derived from the machine's
-    /// clock, which outlasts the daemon.
+    /// It comes from the machine's clock, since a crash may lose a number that peers have seen.
     private func nextSequence(of id: ContainerID, _ context: Context) -> UInt64 {
         let known = context.register.lastSequence(of: id.token) ?? 0
         let milliseconds = UInt64(clamping: context.now.nanoseconds / 1_000_000)
@@ -291,7 +289,7 @@ package struct CheckpointTaker: Sendable {
 }
 
 extension Action {
-    /// Keeps a folder with its task, but no attempt resumes from it automatically.
+    /// Stores a checkpoint with its task, where no attempt resumes from it automatically.
     static func setAside(
         _ folder: Checkpoint, of task: TaskID, because cause: SetAsideCheckpoint.Cause
     ) -> Action {

@@ -12,7 +12,7 @@ struct Resumption: Sendable {
         candidates = record.checkpoints
         let newest = candidates.first == claim.spec.checkpoint?.start ? nil : candidates.first
         guard !hearing.unheard.isEmpty else { return }
-        // The lock does not count preempted attempts, so any silent peer may have run one.
+        // Preempted attempts are not counted, so any peer that did not answer may have run one.
         if claim.spec.isPreemptible && !hearing.isComplete
             || Resumption.mayLack(after: newest, claim, record, hearing.unheard)
         {
@@ -32,7 +32,7 @@ struct Resumption: Sendable {
         caveat = .newestLost
     }
 
-    /// Whether an attempt since the newest known checkpoint may have an unreported one.
+    /// Whether a newer checkpoint than `newest` may exist unreported.
     private static func mayLack(
         after newest: Checkpoint?, _ claim: Claim, _ record: TaskRecord, _ unheard: Set<NodeID>
     ) -> Bool {

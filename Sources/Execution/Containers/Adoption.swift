@@ -29,7 +29,7 @@ enum Adoption {
         allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
         allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
         allocation.claim.resumeRank(of: record, row, table)
-        // The container may hold more devices than requested, if its record was unreadable.
+        // If the container's record was unreadable, it may hold more devices than requested.
         allocation.claim.spec.resources.counts =
             mutation.isOn(.forgetsInheritedCounts)
             ? ResourceCounts() : record.spec.resources.counts.covering(container.devices)
@@ -52,7 +52,7 @@ enum Adoption {
     ) -> Adoption {
         let id = allocation.id
         var allocation = allocation
-        // Prefer the container's age: the wall clock may have been set since the start.
+        // Prefer the container's age, since the wall clock may have changed after its start.
         let runTime = max(age ?? allocation.started.map { context.wallTime - $0 } ?? .zero, .zero)
         var actions: [Action] = [.replicateLog(id)]
         if row.phase < .running {

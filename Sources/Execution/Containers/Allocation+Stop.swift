@@ -9,7 +9,7 @@ extension Allocation {
         switch phase {
         case .creating: return [.timer(.supervisor(.creationOverdue(id)), due: now + abortTime)]
         case .starting where cause != .forfeited:
-            // The container may already run; the `.started` event will then stop it.
+            // Don't signal yet: the handler of `.started` will stop the container.
             return [.timer(.supervisor(.graceEnded(id)), due: graceEnd + abortTime)]
         case .running where cause != .forfeited:
             return [
@@ -23,7 +23,7 @@ extension Allocation {
 }
 
 extension ContainerID {
-    /// Records the cause, then kills, so that a restarted daemon does not see a normal exit.
+    /// Records the cause, then kills, so that a restarted daemon knows it was a kill.
     func kill(because cause: EndCause) -> [Action] {
         [.container(self, .noteEnd(cause)), .container(self, .kill)]
     }

@@ -108,7 +108,7 @@ package struct Allocation: Sendable {
         switch event {
         case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
         case .killed(let cause): endCause = endCause ?? cause
-        // A rank (its peers were stopped) or a forfeited claim keeps its end cause.
+        // The exit overrides the end cause, except for a rank or a forfeited claim.
         case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
         case .used(let used): usage = used
         case .stopped(let time): ended = time
@@ -157,8 +157,8 @@ package struct Allocation: Sendable {
 
     /// Whether the program had exited before the node decided to end it.
     ///
-    /// A frozen daemon may decide before it sees the exit. Both times use the current wall clock,
-    /// in case it was set meanwhile. The margin covers imprecise file times.
+    /// A frozen daemon may see the exit late. The decision's time is converted with the current
+    /// wall clock, which may have been set. The margin covers imprecise file times.
     func exitedBeforeDecision(by clock: WallClock) -> Bool {
         guard let ended, let endDecided, !outlastsExit else { return false }
         return clock.time(at: endDecided) - ended > .seconds(1)
@@ -199,8 +199,8 @@ extension Allocation {
         {
             note = note.isEmpty ? closed : "\(note); \(closed)"
         }
-        // If the lease ended while the daemon was down, another node may hold the claim by now.
-        // The guard ends containers with SIGKILL, so any other exit is the program's own and counts.
+        // If the lease ended while the daemon was down, another node may hold the claim by now. But
+        // an exit not caused by SIGKILL, the guard's signal, is still a valid result.
         var hasOwnExit = false
         if case .exited(let status) = container.state { hasOwnExit = status.code != 137 }
         let isForfeited = isLeaseBound && !hasOwnExit && !context.isLeaseHeld

@@ -18,7 +18,7 @@ struct AttemptEndings: Sendable {
         case copying(Set<BlobDigest>, settlement: Action)
     }
 
-    /// How long a task's last attempt waits for its outputs to be copied before it closes.
+    /// How long a task's last attempt delays its close for the outputs to be copied.
     ///
     /// Copying continues afterwards. If the node dies during the wait, the task counts as lost.
     static let lastAttemptWait: Duration = .seconds(1)
@@ -59,7 +59,7 @@ struct AttemptEndings: Sendable {
         let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
         guard failure == nil, allocation.phase != .creating, !isReported,
             allocation.endCause != .forfeited,
-            // Always store a chunk's log, since its row is collected early.
+            // Always store a chunk's log: it would be deleted early, with the chunk's row.
             spec.files != nil || spec.kind.isFolded || context.storesLogs
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
@@ -103,7 +103,7 @@ struct AttemptEndings: Sendable {
     {
         let id = allocation.id
         let trees = record.latestAttempt?.outputs.trees ?? []
-        // Unclaimed until a new session keeps the claim.
+        // The attempt counts as unclaimed until a new session keeps its claim.
         unclaimed.insert(id)
         return copy(trees, of: allocation, then: .lock(LeaseKeeper.giveBack(id, record)), at: now)
     }
@@ -121,7 +121,7 @@ struct AttemptEndings: Sendable {
         }
         guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         outputs.checkpoint = checkpoint
-        // The outputs now carry the notice, and the row has no space for it twice.
+        // Drop the notice from the note: the row has no space for a second copy.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
         }
@@ -198,10 +198,10 @@ struct AttemptEndings: Sendable {
             case .timedOut where exit.code != 0, nil: .supervisor(.removeOnceStored(id))
             case .outOfMemory, .displaced, .filledDisk, .tooManyProcesses:
                 .supervisor(.removeOnceStored(id))
-            // Until the row is on disk, a restarted daemon finds the outputs only by the container.
+            // Keep the container until the row is on disk, so a restart finds the outputs.
             case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
-            // Remove it now: if the cause was not recorded, a restarted daemon would mistake the
-            // kill for the program's own exit, or for a success.
+            // Remove the container now: if the kill's cause was not recorded, a restarted daemon
+            // would mistake it for a normal exit, or even a success.
             case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut, .preempted,
                 .ranksEnded, .orphaned, .abandoned:
                 .container(id, .remove)
@@ -234,7 +234,7 @@ struct AttemptEndings: Sendable {
 
     private mutating func settle(_ id: ContainerID, _ settlement: Action) -> [Action] {
         steps[id] = nil
-        // If the claim is lost, the task's next holder closes it from this row.
+        // If the claim is lost, the next holder closes the task from this attempt's row.
         return [unclaimed.remove(id) == nil ? settlement : .supervisor(.forfeit(id))]
     }
 }
@@ -243,7 +243,7 @@ extension Allocation {
     /// Whether files are stored even if the lease, the guard or conmon is lost.
     var keepsFilesIfLost: Bool { phase == .running && filesToKeep != nil && !survivesLoss }
 
-    /// The files to store; none for a handed-back task, which starts over and must not wait.
+    /// The files to store; none if the task starts over elsewhere, so as not to delay it.
     ///
     /// With checkpoints they are stored anyway, since a resumed attempt does not rewrite them.
     fileprivate var filesToKeep: TaskFiles? {

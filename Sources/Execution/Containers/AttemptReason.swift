@@ -4,7 +4,7 @@ package import Model
 package enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
     static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
-    /// Keep this text short: the longer row wins a merge, and the lost node's own should.
+    /// Kept short: merges prefer the longer row, which should be the lost node's own.
     package static let nodeLost = "its node was lost"
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
@@ -70,7 +70,7 @@ package enum AttemptReason {
         OutcomeReason.Cause.outOfMemory("\(detail); reserve memory with --memory").text
     }
 
-    /// Appends a note to a reason, in such a way that the note does not read as the cause.
+    /// Appends a note to a reason; adds the exit code if the note would pass for the cause.
     static func joining(_ reason: String, note: String, exit: ExitStatus?) -> String {
         guard !note.isEmpty else { return reason }
         var cause = reason

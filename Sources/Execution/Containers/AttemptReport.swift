@@ -52,10 +52,10 @@ struct AttemptReport {
             close(.canceled, exit: exit, reason: reason)
         case .timedOut:
             failed(exit, reason: OutcomeReason.Cause(timeoutOf: allocation.spec).text)
-        // A program that exited with 0 did so before the runner's kill reached it.
+        // Exit code 0 means that the program finished before any kill.
         case _ where exit.code == 0 && reason.isEmpty:
             ended(.success, as: .complete, exit: exit, reason: "")
-        // Restart as after a node loss; the row's exit and usage show the memory it needs.
+        // Restart as after a node loss; the row records how much memory the task used.
         case .displaced:
             ended(.loss, as: .failed, exit: exit, reason: AttemptReason.displaced)
         case .filledDisk:
@@ -70,7 +70,7 @@ struct AttemptReport {
     /// The ending for a container that vanished; a `nil` reason means that the lease ended.
     func vanished(reason: String?) -> Ending {
         if allocation.phase == .creating, let ending = endingByRanks(nil) { return ending }
-        // The runner sees only that the guard exited, not that its deadline had passed.
+        // The runner can't tell if the guard exited because of its deadline, so check.
         let isGuardDue = context.guardDeadline.map { $0 <= context.now } ?? false
         let isFenced = allocation.isLeaseBound && allocation.started != nil && isGuardDue
         let reason = isFenced ? leaseReason : reason ?? leaseReason
@@ -197,10 +197,10 @@ struct AttemptReport {
         return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
     }
 
-    /// False for ranks after 0: they are released after each attempt, and closed with their task.
+    /// False for ranks above 0, whose claims are only released; they close with their task.
     private var standsForItself: Bool { allocation.spec.kind.standsForItself }
 
-    /// The GPU usage; omitted while a 0.1.0 node might show the field as text.
+    /// The GPU usage; omitted while the cluster may have 0.1.0 nodes, which show it as text.
     private var gpus: GPUUsage? { context.storesLogs ? allocation.gpus.usage : nil }
 
     private var leaseReason: String {

@@ -81,7 +81,7 @@ struct ContainerPreparer: Sendable {
         let id = allocation.id
         let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
         let waited = inputs.timeWaited(before: id, table, at: context.now)
-        // With a roster, rank 0 must not fall back: all ranks need the same checkpoint.
+        // Once ranks are gathered, don't fall back to an older checkpoint: all need the same.
         guard waited >= inputsWait, allocation.hasRoster != true else {
             return .ends(allocation.giveUp(MissingInputs.text(cause), context, table, membership))
         }
@@ -102,7 +102,7 @@ struct ContainerPreparer: Sendable {
     /// Creates the container once the image and all trees have arrived.
     mutating func create(_ allocation: inout Allocation, at now: Instant) -> [Action] {
         let id = allocation.id
-        // A rank waits for the roster before it preempts or builds its environment.
+        // A rank needs the roster before it preempts other tasks or builds its environment.
         if allocation.hasRoster == false,
             allocation.claim.preemptions.isEmpty || !mutation.isOn(.preemptsBeforeRoster)
         {
@@ -154,10 +154,10 @@ struct ContainerPreparer: Sendable {
         return .ends(report.neverRan(reason: reason, backoff: .zero).actions)
     }
 
-    /// Records which checkpoint is resumed before the start, in case the daemon dies.
+    /// Records the chosen checkpoint before the program starts, in case the daemon dies.
     func created(_ allocation: inout Allocation, _ context: ExecutionContext) -> Result {
         allocation.isCreated = true
-        // A rank's row tells rank 0 that it is ready.
+        // A rank always writes its row, which shows rank 0 that it is ready.
         guard allocation.resumption != nil || allocation.claim.rank != nil else {
             return .goesOn([])
         }
@@ -178,7 +178,7 @@ struct ContainerPreparer: Sendable {
     /// An image or a tree can't be fetched; ends the waits for it, and returns their claims.
     mutating func failed(_ root: BlobRoot) -> [ContainerID] { waits.failed(root) }
 
-    /// Updates the devices; cancels the fetches of `users`, and returns those affected.
+    /// Updates the devices; cancels the fetches of `users`, and returns those that had any.
     mutating func devicesChanged(_ offer: DeviceOffer, users: [ContainerID]) -> [ContainerID] {
         devices.replace(with: offer)
         return users.filter { waits.remove($0) }
@@ -196,7 +196,7 @@ struct ContainerPreparer: Sendable {
         room.admit(allocation.id)
     }
 
-    /// A claim has ended; its devices are free unless a container may still appear.
+    /// Forgets an ended claim; `keepsDevices` is for a container that may still appear.
     mutating func forget(_ id: ContainerID, keepsDevices: Bool = false) {
         room.forget(id)
         if !keepsDevices { devices.release(id) }
@@ -237,8 +237,8 @@ extension Allocation {
         _ reason: String, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         let backoff = RestartBackoff.delay(afterFailedCreation: id.token, of: table.record(id.task))
-        // A node that can't create containers stays the least loaded, and would get the same task
-        // again after each backoff.
+        // Yield to others: a node that can't create containers stays the least loaded, so it would
+        // keep winning the task.
         if isCreateRequested || spec.files != nil || spec.entries != nil,
             Eligibility.anyPeerMayRun(spec, membership)
         {

@@ -1,6 +1,6 @@
 package import Model
 
-/// Questions about the claims that the node holds.
+/// Queries about this node's claims.
 extension ContainerSupervisor {
     /// Whether the node holds no claim.
     package var isEmpty: Bool { allocations.isEmpty }

@@ -23,7 +23,7 @@ extension ContainerSupervisor {
         indirect case preempt(Preemption)
         /// Create a container that waits for preempted ones, if they have ended.
         case createIfRoom(ContainerID)
-        /// Release a claim that still waits for files, victims or ranks; it uses no attempt.
+        /// Release a claim that still waits for files, victims or ranks; no attempt is counted.
         indirect case giveBack(ContainerID, reason: String)
         /// Advance a rank to its next step.
         indirect case rank(ContainerID, RankDuty.Order)

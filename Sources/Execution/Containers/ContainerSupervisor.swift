@@ -89,7 +89,7 @@ package struct ContainerSupervisor: Sendable {
             guard !allocation.keepsFilesIfLost else {
                 return salvage(allocation, reason: reason, context, table)
             }
-            // A container interrupted by an outage does not indicate a runtime fault.
+            // If the guard killed the container at its deadline, the runtime is not at fault.
             let isFault = !(allocation.pauses && context.isGuardDue)
             return [markEnded(allocation), .container(id, .remove)]
                 + vanished(allocation, reason, pausesNode: isFault, context, table, membership)
@@ -170,7 +170,7 @@ package struct ContainerSupervisor: Sendable {
     /// Deletes exited containers' layers after a write of the task table failed.
     package func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
 
-    /// Notes that a new session kept this claim; a forfeited one is then released.
+    /// Notes that a new session kept this claim; if forfeited, it will be released instead.
     package mutating func claimKept(_ id: ContainerID) {
         endings.claimKept(id)
         if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
@@ -178,7 +178,7 @@ package struct ContainerSupervisor: Sendable {
 
     // MARK: Queries
 
-    /// Whether the node holds this claim, or has yet to report its loss.
+    /// Whether the node holds this claim, or is still storing the lost attempt's files.
     package func answersFor(_ id: ContainerID) -> Bool { holds(id) || endings.isStoring(id) }
 
     /// Whether every program has ended, and its outputs are stored and copied.
@@ -255,12 +255,12 @@ package struct ContainerSupervisor: Sendable {
             allocation.isCreated, allocation.phase == .creating
         else { return [] }
         let id = allocation.id
-        // A container that must end needs no row.
+        // If the container must end, kill it without waiting for its row.
         if let cause = allocation.endCause { return id.kill(because: cause) }
         guard !allocation.awaitsRanks else { return [] }
         guard !table.isStoring(task) || table.isRefused(task) else { return [] }
         guard context.isLeaseHeld || mutation.isOn(.startsUnchecked) else {
-            // Nothing has run. Without a lease the claim is lost, or is handed back.
+            // The lease ended before the start, so give up the claim.
             let cause: EndCause = allocation.isLeaseBound ? .forfeited : .handedBack
             allocations[id]?.endCause = cause
             return id.kill(because: cause)
@@ -330,7 +330,8 @@ package struct ContainerSupervisor: Sendable {
             let reason = AttemptReason.endedBeforeCreation
             return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
-        // Else `.created` kills it later. Kill early to abort the unpacking of inputs.
+        // Kill now if the container exists, is forfeited or may be unpacking inputs. Otherwise the
+        // handler of `.created` kills it.
         let killsNow = allocation.isCreated || cause == .forfeited || allocation.spec.files != nil
         return killsNow ? allocation.id.kill(because: cause) : []
     }
@@ -341,8 +342,8 @@ package struct ContainerSupervisor: Sendable {
         guard allocations[id]?.phase == .ended else {
             return end(id, because: .forfeited, context, table)
         }
-        // The lock may have missed the attempt's end, and perhaps only this node can close the
-        // task, so reconsider it.
+        // Reconsider the task: the lock may have missed its end, and perhaps only this node can
+        // close it.
         allocations[id] = nil
         return [.reconsider(id.task)]
     }

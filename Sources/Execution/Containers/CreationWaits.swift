@@ -71,7 +71,7 @@ struct CreationWaits: Sendable {
         return containers
     }
 
-    /// Requests the next missing trees; stored ones are skipped, to avoid recursion.
+    /// Requests the next missing trees, skipping stored ones, whose instant reply would recurse.
     private mutating func ask(_ id: ContainerID, _ wait: Wait, _ stored: TreeRetention) -> [Action]
     {
         var (wait, requests): (Wait, [Action]) = (wait, [])

@@ -7,7 +7,7 @@ package import Model
 package struct DevicePool: Sendable {
     /// The node's devices; a resource without any is a plain count.
     private var offered: Set<Device>
-    /// Least recently used first, so that a task that failed on a broken device gets another.
+    /// Idle devices, least recently used first, so that a retry avoids a broken one.
     private var free: [Device]
     private var held: [ContainerID: [Device]] = [:]
     /// The latest GPU readings.
@@ -29,7 +29,7 @@ package struct DevicePool: Sendable {
         free = devices.filter { !taken.contains($0) }
     }
 
-    /// Replaces the offered devices; containers keep theirs, under the new names.
+    /// Replaces the offered devices; containers keep theirs, even if renamed.
     mutating func replace(with offer: DeviceOffer) {
         offered = Set(offer.devices)
         for (id, devices) in offer.held where held[id] != nil { held[id] = devices }
@@ -53,7 +53,7 @@ package struct DevicePool: Sendable {
             let available =
                 all.filter { !avoided.contains($0.shortName) }
                 + all.filter { avoided.contains($0.shortName) }
-            // A device that is no longer offered counts until its holder ends.
+            // A device in use counts against the total, even if it is no longer offered.
             let heldCount = Set(held.values.joined()).count { $0.resource == entry.name }
             let unusedCount = offered.count { $0.resource == entry.name } - heldCount
             guard min(available.count, unusedCount) >= entry.count else { return false }
@@ -68,7 +68,7 @@ package struct DevicePool: Sendable {
     /// Frees the devices of a container that has no processes, and will get none.
     mutating func release(_ id: ContainerID) {
         guard let devices = held.removeValue(forKey: id) else { return }
-        // Do not free devices shared with an adopted container whose record was unreadable.
+        // An adopted container with an unreadable record may hold the same devices.
         let taken = Set(held.values.joined())
         free += devices.filter { offered.contains($0) && !taken.contains($0) }
     }

@@ -39,6 +39,6 @@ package struct ExecutionContext {
 
     var wallTime: WallTime { clock.time(at: now) }
 
-    /// Whether the guard may have killed containers that had not started.
+    /// Whether the guard's deadline is so near, or past, that it may have acted.
     var isGuardDue: Bool { guardDeadline.map { $0 <= now + PauseNews.lead } ?? false }
 }

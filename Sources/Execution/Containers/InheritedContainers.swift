@@ -31,7 +31,8 @@ struct InheritedContainers: Sendable {
         switch container.state {
         case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause:
             orphans.insert(id)
-            // Record the cause: the attempt's row may arrive from peers before the next restart.
+            // Record the cause: a later daemon may have the attempt's row, and would otherwise
+            // report the kill as the program's exit.
             return id.kill(because: .forfeited)
         case .exited, .failed, .vanished, .declined:
             return [.container(id, .remove)]

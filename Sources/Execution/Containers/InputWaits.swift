@@ -4,8 +4,8 @@ import Table
 
 /// Measures how long tasks have lacked their inputs, by this node's own clock.
 ///
-/// Summing the attempts' backoffs may overestimate: a holder with a stale table uses a shorter
-/// backoff, and one that crashes applies none.
+/// The attempts' nominal backoffs would overestimate that: a node with a stale table waits less,
+/// and one that crashes does not wait.
 struct InputWaits: Sendable {
     /// When this node first saw each task lack an input; at most one entry per record.
     private var since: [TaskID: Instant] = [:]
@@ -20,7 +20,7 @@ struct InputWaits: Sendable {
 
     /// A lower bound on how long earlier attempts have lacked their inputs.
     ///
-    /// It is capped by their backoffs, as this node may have missed a run in between.
+    /// The sum of their backoffs caps it, since the task may have run unseen in between.
     func timeWaited(before id: ContainerID, _ table: TaskTable, at now: Instant) -> Duration {
         min(
             now - (since[id.task] ?? now),

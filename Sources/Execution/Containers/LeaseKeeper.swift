@@ -4,10 +4,9 @@ package import Table
 
 /// Keeps the node's lock session open, and the guard's deadline in step with the lease.
 ///
-/// Both steps wait until every container without a lease has ended. A new session releases the
-/// claims that it does not name, so those must not be running. The guard has one deadline for all
-/// containers, so extending it during a hung kill would let a container outlive its claim. Frozen
-/// containers delay neither step: they are thawed only explicitly, or to be killed.
+/// Both wait until every container without a lease has ended or is frozen. Otherwise a new session
+/// would release the claim of a running container, or a later guard deadline (there is one for all)
+/// would let it outlive its claim. A frozen one never thaws by itself.
 package struct LeaseKeeper: Sendable {
     private let node: NodeID
     /// Whether the node wants a session, and opens one as soon as it may.
@@ -32,9 +31,8 @@ package struct LeaseKeeper: Sendable {
 
     /// Requests the required session, unless a container without a lease may still be alive.
     ///
-    /// The session keeps every claim that is not forfeited. It also keeps those whose end this node
-    /// has reported, even before a restart: the lock may have missed the end, and would let others
-    /// run the task again, or mark it lost.
+    /// The session keeps every claim that is not forfeited, and those that ended here, even before
+    /// a restart. If the lock missed such an end, it would rerun the task or mark it lost.
     package mutating func openSessionIfSafe(
         _ supervisor: ContainerSupervisor, _ table: TaskTable
     ) -> [Action] {
@@ -98,17 +96,17 @@ package struct LeaseKeeper: Sendable {
 
     // MARK: Queries
 
-    /// Whether the session and the guard allow new claims.
+    /// Whether the node has a new session and an up-to-date guard, and so may claim tasks.
     ///
-    /// Reusing an earlier process's session could give two runs one token, if the disk lost a claim
-    /// and the lock granted it again. Also, no container can be created before the guard has the
-    /// lease's deadline.
+    /// With an earlier process's session, the lock could grant again a claim that the disk lost,
+    /// giving two runs one token. And no container can be created before the guard has the lease's
+    /// deadline.
     package var allowsClaims: Bool { !needsSession && pendingDeadline == nil }
 
     /// The row that marks this node's attempt as lost, for a task without an allocation.
     ///
-    /// The machine restarted, the container never existed, or the disk had lost the attempt when
-    /// the daemon restarted.
+    /// That happens after a reboot, if the container never existed, or if the disk lost the
+    /// attempt.
     package func lostAttempt(of record: TaskRecord) -> AttemptRow? {
         guard record.outcome == nil, !mayRunElsewhere, var row = record.latestAttempt,
             row.node == node, !row.phase.isTerminal

@@ -49,7 +49,7 @@ struct PauseKeeper: Sendable {
         return [.container(id, .resume)]
     }
 
-    /// Kills a container whose grace period is over, unless a pause has taken some of it.
+    /// Kills a container after its grace period, or waits if a pause used part of that.
     func graceEnded(_ allocation: Allocation, _ context: ExecutionContext) -> [Action] {
         guard allocation.isOwedGrace(at: context.wallTime), !context.isPoweringOff else {
             return [.container(allocation.id, .kill)]

@@ -5,7 +5,7 @@ package import Table
 package struct VoidClaims: Sendable {
     /// A node's claims up to this token are void, because the lock expired its session.
     private var expiredUpTo: [NodeID: FencingToken] = [:]
-    /// Per node that an operator forgot, the token up to which no task waits for it.
+    /// For each node declared gone, the highest token that tasks no longer wait for.
     private var forgottenUpTo: [NodeID: FencingToken] = [:]
 
     /// Starts with no void claims.

@@ -40,7 +40,7 @@ struct LogCopier: Sendable {
     private var givenUp: [ContainerID] = []
     private var allowance: Allowance
 
-    /// How many logs are copied at a time; further ones are not.
+    /// The most logs that are copied at a time.
     static let logsMax = 4_096
     /// The bytes of output that a node sends per second, to all peers together.
     static let bytesPerSecond = 1 << 20
@@ -52,9 +52,9 @@ struct LogCopier: Sendable {
     static let pauseMax: Duration = .seconds(10)
     /// The timeout for a replica's acknowledgement.
     static let answerTime: Duration = .seconds(3)
-    /// The consecutive failures after which a log is given up, until re-added or peers change.
+    /// A log is given up after this many failures in a row, until re-added or peers change.
     static let failuresMax = 8
-    /// How many logs that were given up are remembered; further ones are not.
+    /// The most given-up logs that are remembered.
     static let givenUpMax = 4_096
     /// How many given-up logs are resumed at once.
     static let resumedMax = 256

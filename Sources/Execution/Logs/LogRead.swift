@@ -67,10 +67,10 @@ struct LogRead: Sendable {
                 ))
         }
         chunk.isCopy = true
-        // A copy that was cut off has no end marker: it ends where nothing follows.
+        // A truncated copy has no end marker, so an empty read is its end.
         if chunk.entries.isEmpty, !chunk.isEnd {
             chunk.isEnd = true
-            // Only an attempt that completed or failed counts as truncated; a lost one does not.
+            // Flag the log as truncated only if the attempt completed or failed.
             let phase = row(table)?.phase
             chunk.isCut = phase == .complete || phase == .failed
         }

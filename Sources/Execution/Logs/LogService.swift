@@ -34,7 +34,7 @@ package struct LogService: Sendable {
     private static let answerWait: Duration = .seconds(3)
     /// How long a client waits for a stored log to arrive; the fetch goes on after that.
     private static let fetchWait: Duration = .seconds(20)
-    /// How many nodes are asked for a copy; above the replica count, as members may change.
+    /// How many nodes are asked for a copy; exceeds the replica count, as members may change.
     private static let copiesAskedMax = 4
     /// How long one read for the copier waits for output.
     private static let copyWait: Duration = .seconds(30)
@@ -82,7 +82,7 @@ package struct LogService: Sendable {
         guard !queries.isFull else {
             throw Refusal(.overloaded, "too many logs are being read; try again later")
         }
-        // The original of a stored log is deleted with the chunk's row.
+        // Once a chunk's row is collected, only its stored log remains.
         if table.record(record.id) == nil, read.storedLog(table) != nil {
             read.isOriginalGone = true
         }
@@ -117,8 +117,8 @@ package struct LogService: Sendable {
         case .logAnswer(let id, let chunk):
             return answered(id, chunk, by: peer, table, membership, &counter, at: now)
         case .logCopy(let container, let chunk):
-            // A node may only send its own logs. It retries, so a copy that arrives before the
-            // attempt's row is not lost.
+            // Accept only a node's own logs. If the attempt's row has not arrived yet, the sender
+            // will retry.
             guard table.attempt(container)?.node == peer else {
                 return [.drop("copy of an unknown log")]
             }
@@ -203,7 +203,7 @@ package struct LogService: Sendable {
         return [.timer(.logs(.copyDue(container)), due: now)]
     }
 
-    /// Resumes copying given-up logs, and starts on those that the limit kept out.
+    /// Resumes copying given-up logs, and starts on those skipped at `logsMax`.
     package mutating func peersChanged(running: [ContainerID], at now: Instant) -> [Action] {
         let resumed: [Action] = copier.resume(at: now).enumerated().map { place, container in
             .timer(.logs(.copyDue(container)), due: now + LogService.resumeInterval * place)

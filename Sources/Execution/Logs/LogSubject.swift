@@ -19,7 +19,7 @@ package enum LogSubject {
             guard let record = table.chunk(chunk) else {
                 throw Refusal(.notFound, "task \(chunk.array) has no chunk \(chunk.number)")
             }
-            // Refuse until the result arrives: an empty log would look like the whole output.
+            // Refuse until the chunk's result arrives, or the log would wrongly look empty.
             let hasRun = (record.outcome ?? array.outcome).map { $0.kind == .complete } ?? false
             if hasRun || record.outcome?.kind == .failed,
                 table.chunkRow(chunk) == nil, !table.isPaged(chunk)

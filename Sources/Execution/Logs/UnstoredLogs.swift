@@ -1,10 +1,9 @@
 import Model
 import Table
 
-/// Keeps the logs of collected chunks that have no stored tree, until their array is collected.
+/// Keeps collected chunks' logs that were not stored as trees, until the array is collected.
 ///
-/// A log that is no longer tracked, after `countMax` or a restart, expires by the limits of the
-/// runner or of the store of copies.
+/// Logs beyond `countMax`, or from before a restart, expire by the usual log limits.
 struct UnstoredLogs: Sendable {
     /// How many logs of one array are remembered.
     static let countMax = 16_384

@@ -100,7 +100,7 @@ package struct TaskQueries: Sendable {
             let reply = signalReply(task, isDelivered: supervisor.isLive(container))
             return [.supervisor(.signal(container, signal)), .reply(request, reply)]
         }
-        // Refuse if unreachable: a signal would be lost, unlike a cancel, which is in the table.
+        // A signal is not stored like a cancel, so it needs a reachable holder.
         guard membership.isReachable(holder) else {
             throw Refusal(.conflict, unanswered(task, on: holder, membership))
         }

@@ -85,7 +85,7 @@ package struct UseHistory: Sendable {
         }
         let excess = containers.count - uses.count - UseHistory.endedMax
         guard excess > 0 else { return }
-        // Evict by staleness, not age: a burst of short tasks must not push out a long one.
+        // Evict by `staleness`, so that a burst of short tasks can't push out a long one.
         let ranked = containers.map { ($0.value.staleness(at: now), $0.key) }.sorted { $0 > $1 }
         for (_, container) in ranked.prefix(excess) { containers[container] = nil }
     }

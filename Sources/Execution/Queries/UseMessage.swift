@@ -11,7 +11,7 @@ enum UseMessage: Equatable {
     case historyQuery(MeasureID, UseQuery)
     /// The answer to a history query.
     case history(MeasureID, TimeSeries<Resources>)
-    /// The second answer to a query, from a node with GPUs to one with `FeatureLevel.release5`.
+    /// GPU readings, sent with `answer` to peers with `FeatureLevel.release5`.
     case gpus([GPUReading], sent: Instant)
 }
 

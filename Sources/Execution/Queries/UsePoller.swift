@@ -20,7 +20,7 @@ package struct UsePoller: Sendable {
     static let roundSizeMax = 100
     /// The least time between two rounds.
     static let roundInterval: Duration = .milliseconds(800)
-    /// The least time between two queries to one peer, which measures every 2 s.
+    /// The least time between two queries to one peer; peers measure every 2 s.
     static let peerInterval: Duration = .milliseconds(1_800)
     /// How long this node's own measurement is valid.
     static let measurementAgeMax: Duration = .seconds(6)
@@ -34,7 +34,7 @@ package struct UsePoller: Sendable {
         self.node = node
     }
 
-    /// How long a peer's reading is valid: enough to ask all peers, with a round every 2 s.
+    /// How long a peer's reading is valid: the time to poll all peers at one round per 2 s.
     static func readingAgeMax(peerCount: Int) -> Duration {
         .seconds(8 + 2 * (1 + peerCount / roundSizeMax))
     }
@@ -62,7 +62,7 @@ package struct UsePoller: Sendable {
 
     /// Records a peer's answer to the query sent at `sent`.
     mutating func answered(_ use: Resources?, sent: Instant, by peer: NodeID) {
-        // A reading is as old as its query, so a late answer never passes for a recent one.
+        // Date a reading by its query, so that a late answer does not look recent.
         guard let known = peers[peer], sent <= known.asked,
             sent > known.answered ?? Instant(nanoseconds: 0)
         else { return }

@@ -2,7 +2,7 @@ import Model
 import Table
 
 extension AttemptReport {
-    /// The ending that other ranks cause for this rank; `nil` if its own exit decides.
+    /// This rank's ending if other ranks caused it; `nil` if its own exit decides.
     func endingByRanks(_ exit: ExitStatus?) -> Ending? {
         switch (allocation.endCause, allocation.claim.rank?.verdict) {
         case (.forfeited, _), (.canceled, _), (.handedBack, _), (.drained, _), (.withdrawn, _): nil

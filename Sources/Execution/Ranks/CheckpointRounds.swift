@@ -56,7 +56,7 @@ struct CheckpointRounds: Sendable {
 
     // MARK: Events
 
-    /// Begins a round in place of any other; ends with `CheckpointCommand.stored`.
+    /// Begins a round, replacing any open one; the result is `CheckpointCommand.stored`.
     mutating func start(_ id: ContainerID, _ request: CheckpointRequest, _ context: Context)
         -> [Action]
     {
@@ -65,7 +65,7 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
-        // Releases before 3 run no ranks, so such a feature level would be stale.
+        // Check only for release 3: older ones run no ranks, so a lower level is stale.
         let older = roster.entries.dropFirst().filter {
             context.ranks.membership.member($0.node)?.metadata.features == .release3
         }
@@ -176,7 +176,7 @@ struct CheckpointRounds: Sendable {
                 let failure = CheckpointFailure(.failed, detail: "rank \(rank) has left no folder")
                 return finish(id, .notStored(failure))
             }
-            // The rank ended after it was read, so repeat the round for a consistent snapshot.
+            // If the rank's final part differs from the one just read, repeat the round.
             guard round.step == .reading || part == round.parts[rank] else {
                 return repeatRound(id, context)
             }

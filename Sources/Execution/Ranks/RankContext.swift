@@ -21,7 +21,7 @@ package struct RankContext {
         if record.outcome != nil { return true }
         guard let row = record.latestAttempt, row.token >= token else { return false }
         if row.token > token || row.phase.isTerminal { return true }
-        // Not over yet: the rank's node will report the exit even without a lease.
+        // The rank is not over yet: its node will report the exit, even without a lease.
         if row.isStoringOutputs, membership.isReachable(row.node) { return false }
         // A paused rank is over once the leader has marked it as lost.
         return record.spec.onPartition != .pause && voids.isExpired(token, of: row.node)
@@ -45,7 +45,7 @@ package struct RankContext {
                 let row = record.latestAttempt,
                 (number == 0 ? row.token : row.reason.rankZero) == attempt,
                 !isOver(row.token, of: record), membership.isReachable(row.node),
-                // A node that has lost its disk may have claimed a second rank.
+                // Count each node once: after losing its disk, it may have claimed a second rank.
                 nodes.insert(row.node).inserted
             else { return nil }
             return row

@@ -46,7 +46,7 @@ package struct RankDuty: Sendable {
         survivesLoss = count.flatMap { task?.spec.runsAgain(after: .loss, $0) } ?? false
     }
 
-    /// How rank 0's container has ended, while it waits for the others.
+    /// How rank 0's container ended, while other ranks still run.
     package var exit: ContainerEvent? {
         if case .exited(let event) = step { event } else { nil }
     }
@@ -103,7 +103,7 @@ extension Allocation {
             ? spec.ranks?.roster?.entries.first?.node : nil
     }
 
-    /// Rank 0's token, to record in the row; `nil` on rank 0 until all ranks have ended.
+    /// Rank 0's token for this rank's row; on rank 0, `nil` until all ranks have ended.
     var servedClaim: FencingToken? {
         claim.rank.flatMap {
             spec.owningTask != nil || $0.verdict?.isWhole == true ? $0.attempt : nil
@@ -118,7 +118,7 @@ extension Allocation {
         switch order {
         case .create(let roster):
             claim.spec.ranks?.roster = roster
-            // A tree may have turned out to be damaged meanwhile.
+            // Fetch again, in case a tree was found damaged meanwhile.
             return .goesOn(preparer.fetch(for: &self, context))
         case .start:
             claim.rank?.step = .cleared
@@ -138,7 +138,7 @@ extension Allocation {
         }
     }
 
-    /// Defers a started rank 0's end until there is a verdict; returns whether it did.
+    /// Defers reporting rank 0's end until there is a verdict; returns whether it did.
     mutating func holdsBack(_ event: ContainerEvent) -> Bool {
         guard spec.leadsRanks, phase != .creating, let rank = claim.rank, rank.verdict == nil
         else { return false }

@@ -80,6 +80,6 @@ package struct TreeBlob: Hashable, Sendable {
 }
 
 extension BlobDigest {
-    /// The digest's first 64 bits, for tables where a whole one would take ten times the memory.
+    /// The digest's first 64 bits, a table key that takes a tenth of the memory.
     package var key: UInt64 { bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) } }
 }

@@ -64,7 +64,7 @@ final class BlobCodec {
     }
 
     private func expanded(_ frame: UnsafeRawBufferPointer, max: Int) -> [UInt8]? {
-        // zstd's "unknown" and "error" sizes are the two largest values, so `max` rejects them too.
+        // This also rejects zstd's "unknown" and "error" results, which are huge values.
         let size = ZSTD_getFrameContentSize(frame.baseAddress, frame.count)
         if decompressor == nil { decompressor = ZSTD_createDCtx() }
         guard size > 0, size <= max, let decompressor else { return nil }

@@ -13,10 +13,10 @@ package protocol BlobSource {
     /// Whether blobs may be used without checking their digests; `false` by default.
     var isTrusted: Bool { get }
 
-    /// Announces the next calls of `blob`, so that the source can prefetch.
+    /// Lists the blobs that will be requested next, so that the source can prefetch.
     ///
-    /// Every call is announced once, in order, unless a local file changes during a merge. The reading may
-    /// end early.
+    /// Each request is listed once, in order, unless a local file changes during a merge. Reading
+    /// may end early.
     func expect(_ digests: [BlobDigest])
 
     /// Returns a blob's stored bytes.

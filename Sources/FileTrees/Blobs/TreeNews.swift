@@ -1,6 +1,6 @@
 package import Model
 
-/// A node's reply to peers that fetch a tree, which lets them fetch from each other.
+/// A node's progress on a tree, shared so that peers can fetch it from each other.
 ///
 /// It is requested as a blob of a nonexistent tree, so an older node replies "missing".
 package struct TreeNews: Equatable, Sendable {
@@ -8,7 +8,7 @@ package struct TreeNews: Equatable, Sendable {
     package let isWhole: Bool
     /// Some of the other nodes that have asked about this tree.
     package let neighbours: [NodeID]
-    /// Keys of the blobs that the node has sent (if `isWhole`) or else received since the cursor.
+    /// Keys of the blobs received since the cursor; if `isWhole`, of those sent.
     package let keys: [UInt64]
     /// The cursor for the next request; the first request uses 0.
     package let cursor: UInt32
@@ -19,7 +19,7 @@ package struct TreeNews: Equatable, Sendable {
     package static let keysMax = 32_768
     /// The maximum encoded size.
     package static let sizeBytesMax = 8 * keysMax + 1_024
-    /// The dummy root of news requests, which pass the tree as blob and the cursor as offset.
+    /// The fake root in a news request, whose blob is the tree and whose offset is the cursor.
     package static let root = BlobDigest(hashing: Array("tree news 1".utf8))
 
     /// Makes news; the defaults are the state before the first request.

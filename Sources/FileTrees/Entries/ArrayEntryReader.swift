@@ -79,7 +79,7 @@ private struct EntryPicker {
     /// The indices that are still to be found, in rising order.
     private(set) var wanted: ArraySlice<UInt32>
     private var page = TreePath.root
-    /// The index of the entry being read; `endIndex` is the next page's first.
+    /// The current entry's index; the next page starts at `endIndex`.
     private var index = 0
     private var endIndex = 0
     private var entry: [UInt8] = []

@@ -3,7 +3,7 @@ import Model
 /// A piece of a file: a range of one blob's content.
 struct Extent: Hashable, Sendable {
     var blob: BlobDigest
-    /// The size of the blob's whole content, which tells how much of a pack is still in use.
+    /// The size of the blob's whole content, to compute how much of a pack is in use.
     var blobSizeBytes: Int
     var offset: Int
     var length: Int
@@ -16,7 +16,7 @@ struct ExtentEncoder {
     private typealias Known = (blob: BlobDigest, sizeBytes: Int, number: UInt64)
 
     private var numbers: [BlobDigest: Known] = [:]
-    /// The last blob: adjacent extents mostly share a pack, and comparing beats hashing.
+    /// The last blob, to skip a hash lookup: adjacent extents mostly share a pack.
     private var latest: Known?
     private var count: UInt64 = 0
 

@@ -4,7 +4,7 @@ package import Model
 package struct FileListing {
     /// An entry, and where its content is stored.
     package struct Item: Hashable, Sendable {
-        /// The entry; its key in `items` overrides its own path when it is written.
+        /// The entry; it is written under its key in `items`, not its own path.
         package var entry: TreeEntry
         var extents: [Extent] = []
     }

@@ -15,7 +15,7 @@ package struct LinkResolver {
 
     private let target: (TreePath) -> [UInt8]?
 
-    /// `target` acts as `readlink` (`nil` for a non-link), on paths with resolved parents.
+    /// Reads links with `target`, which gets a path with resolved parents; `nil` means no link.
     init(target: @escaping (TreePath) -> [UInt8]?) {
         self.target = target
     }

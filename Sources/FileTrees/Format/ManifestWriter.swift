@@ -11,7 +11,7 @@ struct ManifestWriter {
     private var followsExtent = false
 
     private static let recordCountMin = 64
-    /// One in this many entries, or later extents of a file, starts a page.
+    /// The mean number of records (entries or further extents) per page.
     private static let cutPeriod: UInt64 = 128
 
     init(outlet: BlobOutlet) {

@@ -1,17 +1,17 @@
 package import Model
 
-/// Metadata on how an attempt's outputs relate to its inputs: deleted, unchanged or carried.
+/// Marks which paths an attempt deleted, left unchanged or only carried over.
 ///
-/// It is a second tree, since older releases accept no new entry kind. Each marked path is an empty
-/// file below its mark's folder.
+/// The marks are a separate tree, since older releases accept no new entry kind. Each marked path
+/// is an empty file below its mark's folder.
 package struct OutputMarks: Hashable, Sendable {
     /// The deleted input paths, topmost only.
     package var deleted: Set<TreePath> = []
     /// The files, links and empty folders among the outputs that are as they were sent.
     package var unchanged: Set<TreePath> = []
-    /// Outputs whose content the task did not write: a parent's, or with a new mode or time.
+    /// Outputs that the task did not write: a parent's files, or inputs with a new mode or time.
     ///
-    /// They count as results, but content written by another chunk or rank wins.
+    /// They count as results, but another chunk's or rank's own content wins.
     package var carried: Set<TreePath> = []
 
     private static let deletedFolder = TreePath(unchecked: Array("deleted".utf8))

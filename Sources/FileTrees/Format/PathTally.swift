@@ -21,7 +21,7 @@ package struct PathTally: Hashable, Sendable {
     /// Such as `'out.txt' and 2 more`; `nil` when there is no path.
     package var text: String? {
         guard let bytes = first else { return nil }
-        // A cut must not begin inside a character.
+        // Don't cut inside a UTF-8 character.
         let end = bytes.suffix(Self.shownSizeBytesMax).drop(while: UTF8.isContinuation)
         let shown = (end.count < bytes.count ? "..." : "") + String(decoding: end, as: UTF8.self)
         return FileTreeError.quoted(shown) + (count > 1 ? " and \(count - 1) more" : "")

@@ -4,8 +4,8 @@ package import Model
 extension TreeManifest {
     /// Samples the tree's blobs for its sketch, reading only pages.
     ///
-    /// Per sample, each blob draws an exponential variate with its size as the rate, and the
-    /// smallest wins. So a blob wins in proportion to its size, in any tree.
+    /// For each sample, every blob draws an exponential random number with its size as the rate.
+    /// The smallest wins, so the odds are proportional to size, in any tree.
     package func sketch(from source: some BlobSource) throws -> TreeSketch {
         var winners = Array(
             repeating: (time: Double.infinity, sample: UInt32(0)), count: TreeSketch.sampleCount)

@@ -19,7 +19,7 @@ struct TreeReader {
     private var recent = RecentBlobs<ArraySlice<UInt8>>()
     private var isSelected = false
     private var bytesToSkip: UInt64 = 0
-    /// Local data that need not be fetched: one cursor for the dry run, one for the read.
+    /// Cursors over the data already on disk: one for the dry run, one for the read.
     private var plannedLocal, local: LocalContent?
     /// The record positions, in this batch, of the extents that are available locally.
     private var localPositions: Set<Int> = []
@@ -142,7 +142,7 @@ private struct RecentBlobs<Value> {
             if index != slots.count - 1 { slots.append(slots.remove(at: index)) }
             return slots[slots.count - 1].value
         }
-        // Evict a large file's blob at once: it repeats only consecutively, as with zeros.
+        // Evict a large file's blob first: it recurs only back to back, as in runs of zeros.
         if slots.last?.extent.isWholeBlob == true { slots.removeLast() }
         var sizeBytes = slots.reduce(extent.blobSizeBytes) { $0 + $1.extent.blobSizeBytes }
         while sizeBytes > Self.sizeBytesMax || slots.count >= Self.countMax {

@@ -13,7 +13,7 @@ package struct RepositoryUpload {
 
     /// The destination of the `.git` that the user named.
     private let home: TreePath
-    /// The project's ignore rules; set if `.git` is sent implicitly, minus credentials.
+    /// Set if `.git` is sent implicitly with a project; credentials are then removed.
     private let project: IgnoreContext?
     private var places: [Place] = []
     private var sources: [PackSource] = []
@@ -86,7 +86,7 @@ package struct RepositoryUpload {
                 let destination = item.path.appending([UInt8].git[...])
                 found.append(Place(local: local, destination: destination, omitted: []))
             }
-            // Skip ignored folders: a second walk through all data would slow every run.
+            // Skip ignored folders: walking their data twice would slow every run.
             return !item.isIgnored
         }
         return found
@@ -100,7 +100,7 @@ package struct RepositoryUpload {
         let destination = try place(folder.path)
         try adapt(folder.path, at: destination)
         guard let common = folder.commonPath else { return destination }
-        // The omitted folders belong to other working trees.
+        // Omit the folders that belong to other working trees.
         let shared = try place(common, omitting: ["modules", "worktrees"])
         try adapt(common, at: shared)
         try rewrite(

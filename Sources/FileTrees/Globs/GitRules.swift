@@ -7,7 +7,7 @@ struct GitRules {
     private var userFile: IgnoreFile?
     /// Git's file list, and the depth of the folder that it is relative to.
     private var listing: (paths: GitListing, depth: Int)?
-    /// Whether a rule matches this folder or one above it, so that only tracked files are kept.
+    /// Whether Git ignores this folder or one above it; then only tracked files are kept.
     private(set) var isIgnored = false
 
     /// Starts at the top of a working tree, which is at `depth` in the walk.

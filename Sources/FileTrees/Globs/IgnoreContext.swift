@@ -19,7 +19,7 @@ package final class IgnoreContext: Hashable, Sendable {
     private let warnings = Mutex<Set<String>>([])
 
     private let excluded = Mutex<[TreePath: Exclusion]>([:])
-    /// A project's paths that the command names; sent even if they are cache or build folders.
+    /// Project paths named in the command, which are sent even if cache or build folders.
     private let projectPaths: [[UInt8]]?
 
     private static let warningCountMax = 10
@@ -91,7 +91,7 @@ package final class IgnoreContext: Hashable, Sendable {
         let bases = [environment["XDG_CONFIG_HOME"], environment["HOME"].map { "\($0)/.config" }]
         let base = bases.compactMap { $0 }.first { !$0.isEmpty }
         var answer = Answer(excludesPath: base.map { Array("\($0)/git/ignore".utf8) })
-        // Ignore a Git hook's lone GIT_DIR, which would make any subfolder the repository's top.
+        // Git hooks set GIT_DIR alone; ignore that, or any subfolder would count as the top.
         let isNamed =
             isTop && environment["GIT_DIR"] != nil
             && (environment["GIT_WORK_TREE"] != nil || !isInRepository)

@@ -64,7 +64,7 @@ struct IgnoreRules {
             if git.isIgnored, listing?.isEmpty != false { git.leaveRepository() }
             try load()
         }
-        // Skip an empty list: the folder is Git-ignored, or Git lists only its name.
+        // Don't use an empty list: Git gives one for a folder that it ignores or does not enter.
         if listing?.isEmpty == false { git.use(listing, depth: names.count) }
         if git.isIgnored, rest == .whatGitKeeps, context?.isProject != true {
             context?.warn(
@@ -144,7 +144,7 @@ struct IgnoreRules {
         let isKept = rest == .whatGitKeeps && git.keeps(names, kind: .folder)
         git.enter(names)
         if files.verdict(on: names, isFolder: true) == false {
-            // After `/*`, `!/src` only undoes that rule; it must not send Git-ignored `src/.env`.
+            // `!/src` after `/*` only undoes `/*`; it must not also send a Git-ignored `src/.env`.
             let undoesRule = files.contains { $0.hasRule(excludingFolder: names) }
             if !(undoesRule && isKept) { rest = .everything }
         } else if rest == .whatGitKeeps, !isKept {

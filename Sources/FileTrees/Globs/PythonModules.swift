@@ -14,7 +14,7 @@ struct PythonModules {
     /// Whether a file is a module or module metadata; `folder` is a real path.
     func has(_ name: ArraySlice<UInt8>, in folder: [UInt8]) -> Bool {
         let text = String(decoding: name, as: UTF8.self)
-        // An extension may have its libraries beside it, as `libm.so.6`.
+        // Include libraries such as `libm.so.6`, which an extension may need.
         let isModule = text.hasSuffix(".py") || text.hasSuffix(".so") || text.contains(".so.")
         return isModule ? isSearched(folder) : isMetadata(folder) || isCatalog(text, in: folder)
     }

@@ -11,7 +11,7 @@ package final class WorkRules {
 
     private struct Level {
         var path = TreePath.root
-        /// This folder in the task's own files; `inputs` is it in the overlay's lower layer.
+        /// This folder among the task's own files; `inputs` is its lower overlay layer.
         var own: Descriptor?
         var inputs: Descriptor?
         var gitFiles: [IgnoreFile] = []
@@ -38,8 +38,8 @@ package final class WorkRules {
     ///
     /// - Parameters:
     ///   - folder: The task's own files: all, or the upper folder of an overlay.
-    ///   - changes: Names the inputs.
-    ///   - wholePaths: The folders in which no rule holds.
+    ///   - changes: Identifies the inputs.
+    ///   - wholePaths: The folders exempt from the rules.
     /// - Throws: `FileTreeError` if a folder cannot be opened.
     package init(in folder: String, changes: PackSelection, wholePaths: [TreePath])
         throws(FileTreeError)

@@ -1,6 +1,6 @@
 /// Rewrites an upload cache during a merge, with new stamps for the merged files.
 final class CacheUpdate {
-    /// The stamp that the current entry had.
+    /// The current entry's old stamp.
     private(set) var recorded: Stamp?
     private var written: Stamp?
     private let reader: StampReader
@@ -24,10 +24,10 @@ final class CacheUpdate {
         written?.add(extent)
     }
 
-    /// Notes that the current entry was written under its own name, where it has this status.
+    /// Records the file status of the current entry, once written under its own name.
     func replace(with status: FileStatus) {
         guard var stamp = written.take() else { return }
-        // An edit within this clock tick would keep the ctime, so only the mtime can reveal it.
+        // An edit in this clock tick would keep the ctime, so the mtime must differ from it.
         let distance = status.modifiedNanoseconds.subtractingReportingOverflow(
             status.changedNanoseconds)
         let isDistinct =

@@ -8,7 +8,7 @@ struct CompanionSet {
         let suffix: [UInt8]
         let status: FileStatus
 
-        /// Whether this is a journal, which corrupts a wrong main file; an index only goes stale.
+        /// Whether this is a journal; unlike a stale index, a stale journal corrupts data.
         var isJournal: Bool { suffix.first == UInt8(ascii: "-") }
     }
 

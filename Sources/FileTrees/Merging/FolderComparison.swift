@@ -13,9 +13,9 @@ package final class FolderComparison {
         package var moved: [TreePath] = []
         /// The backup folder, in `.magpie/replaced`.
         package var place = ""
-        /// The topmost unsent local paths in which the task's outputs replaced a file.
+        /// The topmost local paths that were not sent, but in which an output replaced a file.
         package var unsent: [TreePath] = []
-        /// Stale downloads in folders that were not sent and that the task recreated.
+        /// Files from older downloads, in folders that were not sent and that the task recreated.
         package var leftovers: [TreePath] = []
     }
 
@@ -40,7 +40,7 @@ package final class FolderComparison {
     private var deleted: Set<TreePath> = []
     /// The hashes of the paths that the task has made or changed, and of the folders above them.
     private var written: Set<UInt64> = []
-    /// The topmost folders that the task wrote but was not sent.
+    /// The topmost folders that the task wrote and the upload lacked.
     private var remade: Set<TreePath> = []
     private var unsent: Set<TreePath> = []
     /// The moved files by inode; a move changes the ctime of their other hard links.
@@ -147,7 +147,7 @@ package final class FolderComparison {
             let file = outer.file.openFolder(name)
         else { return }
         let inner = OutputFolder(file: file, path: path, localPath: outer.localPath(of: path.name))
-        // If anything stays, the merge reports the folder.
+        // If a child can't be removed, the merge reports a conflict.
         for child in Self.content(of: file, at: path).sorted() { _ = try remove(child, in: inner) }
         unlinkat(outer.descriptor, name.text, AT_REMOVEDIR)
     }
@@ -188,7 +188,7 @@ package final class FolderComparison {
         return unlinkat(parent.descriptor, name.text, AT_REMOVEDIR) == 0 ? [] : [path]
     }
 
-    /// Whether a path is in a `.git` that was not downloaded, which must stay whole.
+    /// Whether a path is in a `.git` that was not downloaded, so must not be deleted.
     ///
     /// In a downloaded `.git`, deletions apply, to remove stale refs.
     private func liesInUncopiedRepository(_ path: TreePath) -> Bool {

@@ -1,11 +1,11 @@
-/// Limits a merge to following local links that stay in its destination or that the user named.
+/// Lets a merge follow only local links that stay in its destination or that the user named.
 ///
 /// Other links may come from a clone or an archive, and lead to any of the user's files. A link
 /// into a `.git` counts as leaving, since hooks and config there run programs.
 struct LinkBounds {
     private typealias Names = [ArraySlice<UInt8>]
 
-    /// Allowed real paths: the destination, and targets of named links above the current entry.
+    /// The real paths that links may lead into: the destination and named links' targets.
     private var places: [(path: TreePath, names: Names)]
     private let isNamed: (String) -> Bool
 

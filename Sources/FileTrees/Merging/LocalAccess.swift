@@ -32,7 +32,7 @@ struct LocalAccess {
         }
     }
 
-    /// The mode that the program presumably requested; the kernel applies umask or default ACL.
+    /// The mode to create a file with, before the kernel applies the umask or default ACL.
     static func creationMode(for mode: mode_t) -> mode_t {
         usualModes.contains(mode) ? mode | 0o022 : mode
     }
@@ -55,7 +55,7 @@ struct LocalAccess {
         if let owner, fchown(file.number, owner.user, owner.group) != 0,
             fchown(file.number, .max, owner.group) != 0
         {
-            // The group could not be set, so the new group must not get its permissions.
+            // `chown` failed, so give the file's group no more rights than others.
             mode = mode & ~0o070 | mode & (mode << 3) & 0o070
         }
         return fchmod(file.number, mode) == 0

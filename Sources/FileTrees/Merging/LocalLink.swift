@@ -34,7 +34,7 @@ struct LocalLink {
     private let folder: OutputFolder
     private let origins: FileOrigins
 
-    /// The sub-millisecond mtime that marks a task's link, in ns; a multiple of NTFS's step.
+    /// The nanoseconds that mark the mtime of a task's link; a multiple of 100, for NTFS.
     private static let mark: Int64 = 794_600
 
     /// `nil` unless the entry is a symlink of the user's.
@@ -61,7 +61,7 @@ struct LocalLink {
         }
     }
 
-    /// Whether the target is relative and stays in the folder where the link's path is `names`.
+    /// Whether a link at the path `names` is relative and stays within the top folder.
     func staysInside(at names: [ArraySlice<UInt8>]) -> Bool {
         guard let target = folder.file.linkTarget(of: FileName(name)), target.first != .slash
         else { return false }

@@ -1,8 +1,8 @@
 import Glibc
 
-/// Backdates a task's files, so that `make` still notices local edits that the task lacked.
+/// Backdates a task's files, so that `make` sees local edits made after the upload as newer.
 struct LocalTimes {
-    /// The start of the millisecond into which all later mtimes are compressed.
+    /// Later mtimes are squeezed into the millisecond that starts here.
     private let squeezeStart: Int64?
     private let now: Int64
 
@@ -27,7 +27,7 @@ struct LocalTimes {
         entry.modifiedNanoseconds = min(entry.modifiedNanoseconds, now)
         guard entry.kind == .file, let squeezeStart, entry.modifiedNanoseconds > squeezeStart
         else { return false }
-        // Scale 67 ms to 1 ns, which keeps the order of files over 18 hours.
+        // Map each 67 ms to 1 ns, so 18 hours of mtimes fit into 1 ms in order.
         let offset = (entry.modifiedNanoseconds >> 26) - (squeezeStart >> 26)
         entry.modifiedNanoseconds = squeezeStart + min(offset, Self.millisecond - 1)
         return true

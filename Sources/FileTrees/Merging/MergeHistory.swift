@@ -32,7 +32,7 @@ package final class MergeHistory {
     }
 
     private var records: [TreePath: Record] = [:]
-    /// The stamps of the latest `Changes`.
+    /// The entries' stamps from the last call of `changes`.
     private var offered: [TreePath: BlobDigest] = [:]
 
     /// Starts before the first merge.
@@ -159,7 +159,7 @@ package final class MergeHistory {
         var writer = extents
         writer.byte(entry.kind.rawValue)
         writer.varint(UInt64(entry.mode))
-        // A folder's time changes with its content, which is compared entry by entry.
+        // Ignore a folder's mtime: its entries are compared one by one.
         writer.signed(entry.kind == .folder ? 0 : entry.modifiedNanoseconds)
         writer.blob(entry.linkTarget)
         return BlobDigest(hashing: writer.bytes)

@@ -1,6 +1,6 @@
 /// How a tree is merged into a user's folder.
 package struct MergeOptions {
-    /// Local files with an earlier ctime, since 1970, may be replaced; `nil` if none may.
+    /// Local files last changed before this Unix time may be replaced; `nil` if none may.
     package var unchangedSinceNanoseconds: Int64?
     /// Whether files and links are replaced even if they have changed.
     package var force = false
@@ -24,7 +24,7 @@ package struct MergeOptions {
     package var comparison: FolderComparison?
     /// The task or chunk that wrote the tree; it may overwrite its own earlier downloads.
     package var author = ""
-    /// The array or task, if it has several trees; `OutputMarks.carried` files then lose.
+    /// The array or task, if it has several trees; `carried` files then yield to other trees'.
     package var group: String?
     /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
     package var namedPaths: [TreePath] = []
@@ -45,7 +45,7 @@ package struct MergeOptions {
     package var takesContent = false
     /// Whether an entry, and all below it, is left out.
     package var isExcluded: (TreePath) -> Bool = { _ in false }
-    /// The cache of the upload that had the destination at its root; unused with a `subpath`.
+    /// The cache from uploading the destination folder; unused with a `subpath`.
     ///
     /// A local file that differs from its record counts as changed, and written files are added.
     package var cache: UploadCache?

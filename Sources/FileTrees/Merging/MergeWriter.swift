@@ -13,7 +13,7 @@ final class MergeWriter {
     private var folders: FolderStack?
     private var bounds: LinkBounds?
     private var current: IncomingEntry?
-    /// Fingerprints of written files; links and `NAME.task` can map two entries to one path.
+    /// The files written so far, so that a second entry for one path can't replace them.
     private var written: Set<UInt64> = []
     private var links: [(path: String, target: [UInt8])] = []
     private lazy var unchanged = options.marks.unchangedWithFolders
@@ -105,7 +105,7 @@ final class MergeWriter {
             || options.origins.wasDownloaded(local, by: Self.uploadAuthor)
     }
 
-    /// Whether this task or chunk wrote a local file, or another chunk passed it through.
+    /// Whether a local file came from this task or chunk, or was carried by another chunk.
     private func isFromThisRun(_ local: FileStatus) -> Bool {
         isEarlierVersion(local)
             || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
@@ -132,10 +132,10 @@ final class MergeWriter {
             if options.marks.deleted.contains(own) { return true }
             guard companion.isJournal else { return false }
             let isBrought = options.journals.contains(own)
-            // Live sync removes the journals that it wrote itself.
+            // Leave this run's journals to live sync, if it is on, which removes them itself.
             if isFromThisRun(companion.status) { return !isBrought && options.history == nil }
             guard options.origins.wasSent(companion.status) else { return true }
-            // An older node does not report the deletion of a journal that was not requested.
+            // Assume an unrequested journal was deleted; older nodes don't report that.
             return !isBrought
                 && (path == options.subpath
                     || options.downloads?.matches(own, isFolder: false) == false)
@@ -228,7 +228,7 @@ final class MergeWriter {
         throw BesideNames.exhaustion(beside: name, in: parent)
     }
 
-    /// Backs up and removes a link out of the destination, which the task has replaced.
+    /// Backs up and removes an outward-pointing link that the task replaced.
     private func setAside(
         _ link: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
     ) throws(FileTreeError) {
@@ -301,7 +301,7 @@ final class MergeWriter {
         let isFree = mayReplace(local)
         guard isResult(new.entry) || isFree && local.kind == new.entry.kind else { return }
         if !isFree, isCarried(new.entry), options.origins.wasDownloaded(local) { return }
-        // The local edit is based on this same version, so there is no conflict.
+        // Only the local file changed since the last merge, so there is no conflict.
         if !isFree, let earlier = options.history?.content(of: path), earlier == incoming.content {
             return result.identicalCount += 1
         }
@@ -367,7 +367,7 @@ final class MergeWriter {
         let isUnsent = !isEarlier && !origins.wasSent(local) && !isFromThisRun(local)
         let isUnsentJournal =
             isUnsent && set != nil && new.entry.path.holdsRows(sizeBytes: local.sizeBytes)
-        // The task's journal is empty, so keep the local one, whose rows it never saw.
+        // Keep the local journal: the task never saw its rows, and its own is empty.
         if isUnsentJournal, !new.entry.path.holdsRows(sizeBytes: new.sizeBytes) {
             return try placeBeside(incoming, .unsentJournal)
         }
@@ -394,7 +394,7 @@ final class MergeWriter {
         _ local: FileStatus, at name: [UInt8], by new: NewEntry, keeps: Bool,
         along companions: [CompanionSet.Companion] = []
     ) throws(FileTreeError) -> Bool {
-        // Closing (on a network file system) and backing up can be slow, so stat again.
+        // Stat again, since closing (on a network file system) and backing up can be slow.
         func status() -> FileStatus? { new.folder.file.status(of: FileName(name)) }
         guard keeps || !companions.isEmpty || status() != local else {
             return try rename(new, to: name, replaces: true)
@@ -403,7 +403,7 @@ final class MergeWriter {
         let names = destination.names(of: new.entry.path)
         let place = try options.replaced.keep(
             name, in: new.folder, as: names, below: destination.folder)
-        // The backup's hard link changes the ctime, so ignore that.
+        // Ignore the ctime, which the backup's hard link changes.
         var present = status()
         present?.changedNanoseconds = local.changedNanoseconds
         guard options.force || present == local else { return false }

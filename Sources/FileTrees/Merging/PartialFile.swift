@@ -9,7 +9,7 @@ struct PartialFile {
     let name: FileName
     /// The size of the data that an earlier download left, possibly of another version.
     let earlierBytes: UInt64
-    /// The final mode; until the file is complete its owner must be able to reopen it.
+    /// The final mode, applied last so that the owner can reopen the incomplete file.
     private let mode: mode_t
 
     /// Smaller files are not resumed.

@@ -49,7 +49,7 @@ package final class ReplacedFiles {
         as names: [ArraySlice<UInt8>], below destination: String
     ) throws(FileTreeError) -> String? {
         let place = try keep(name, in: parent, as: names, below: destination)
-        // The backup's hard link changes the ctime, so ignore that.
+        // Ignore the ctime, which the backup's hard link changes.
         var present = parent.file.status(of: FileName(name))
         present?.changedNanoseconds = status.changedNanoseconds
         guard present == status else { return nil }

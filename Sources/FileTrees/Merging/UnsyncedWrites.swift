@@ -41,7 +41,7 @@ package final class UnsyncedWrites: @unchecked Sendable {
         entries.append((FileName(name), own))
     }
 
-    /// Returns `false` if a file cannot be opened for reading.
+    /// Fsyncs each entry; `false` if a file cannot be opened.
     private func syncEach() throws(FileTreeError) -> Bool {
         for (name, folder) in entries {
             if let file = folder.openFile(name) {
@@ -54,7 +54,7 @@ package final class UnsyncedWrites: @unchecked Sendable {
         return true
     }
 
-    /// Some file systems cannot flush a folder, and answer `EINVAL`.
+    /// Throws on errors but `EINVAL`, which means that fsync is unsupported.
     private func check(_ result: Int32) throws(FileTreeError) {
         guard result == 0 || errno == EINVAL else { throw .system("flush", "the copied files") }
     }

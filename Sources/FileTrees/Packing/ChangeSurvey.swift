@@ -8,8 +8,8 @@ package struct ChangeSurvey: Sendable {
     package private(set) var entryCount: UInt64 = 0
     /// The files that alone exceed the options' total size limit, in order.
     package private(set) var oversized: [TreePath] = []
-    /// Renamed or chmod-ed inputs whose content is not in the overlay's upper folder, in order;
-    /// found only if that folder is walked alone.
+    /// Renamed or chmod-ed inputs whose data is only in the overlay's lower layer, in order; set
+    /// only when walking the upper layer alone.
     package private(set) var borrowed: [TreePath] = []
 
     /// The unit of `st_blocks`.

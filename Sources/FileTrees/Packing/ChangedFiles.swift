@@ -29,7 +29,7 @@ package struct ChangedFiles {
         }
     }
 
-    /// Completes `touched` for copied inputs, from the input trees in order of precedence.
+    /// Adds the `undecided` paths that equal their input to `touched`; earlier `inputs` win.
     package mutating func compare(
         _ outputs: BlobDigest, with inputs: [BlobDigest],
         sourceOf: (BlobDigest) throws -> any BlobSource

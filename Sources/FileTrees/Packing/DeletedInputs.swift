@@ -49,7 +49,7 @@ package struct DeletedInputs {
         }
     }
 
-    /// Recurses only into subfolders in `upper`, or into all if it is `nil` (renamed).
+    /// Finds deletions, recursing only into subfolders of `upper`, or all if it is `nil`.
     private mutating func compare(
         _ folder: Descriptor, at path: TreePath, with inputs: Descriptor, upper: Descriptor?
     ) throws(FileTreeError) {

@@ -1,5 +1,5 @@
 extension FileListing {
-    /// Replaces what this listing of `/work` changes has at `paths` with what `other` has.
+    /// Replaces this listing's entries at `paths` with those of `other`.
     ///
     /// That covers everything below the paths, and their `CheckpointMarks`. Missing parent folders
     /// are copied too.

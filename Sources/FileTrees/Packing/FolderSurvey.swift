@@ -20,7 +20,7 @@ package struct FolderSurvey: Sendable {
     package private(set) var version = BlobDigest(hashing: [])
     /// A hash of the metadata of all entries except those in `setAside`.
     package private(set) var fingerprint = BlobDigest(hashing: [])
-    /// The last changed entry outside `setAside`, and its ctime since 1970.
+    /// The most recently changed entry outside `setAside`, and its ctime since 1970.
     package private(set) var latestChange: (path: TreePath, nanoseconds: Int64)?
     /// The status of each file that was to be set aside and exists.
     package private(set) var setAside: [TreePath: FileStatus] = [:]
@@ -51,11 +51,11 @@ package struct FolderSurvey: Sendable {
                 continue
             }
             if finding == .missing { finding = .folder }
-            // A walk omits the top folder, yet only its mtime shows that a child was removed.
+            // Add the top folder, which the walk omits: its mtime shows removed children.
             if path.isRoot, let status = folder.status { add(path, status, &hashers) }
             try Self.walk(folder, at: path) { item in
                 guard rules?.decide(item.path, item.status) != .skip else { return false }
-                // In an overlay's upper folder, a special file may be the whiteout of an input.
+                // Count special files under the root: in an overlay they may mark deleted inputs.
                 guard item.status.kind != nil || path.isRoot else { return true }
                 hasFiles = hasFiles || item.status.kind != .folder
                 if item.status.kind == .file, aside.contains(item.path) {
@@ -74,7 +74,7 @@ package struct FolderSurvey: Sendable {
         var parent = try OutputFolder.destination(top).file
         for name in path.names {
             guard let kind = parent.status(of: FileName(name))?.kind else {
-                // Count the parent's change, or a folder being replaced would seem quiet.
+                // The folder may be in mid-replacement, so count its parent's change.
                 if isOneOfSeveral, let status = parent.status { noteChange(of: path, status) }
                 return nil
             }

@@ -28,7 +28,7 @@ package struct FolderTree: Sendable {
         } entry: { entry in
             var fileOffset = 0
             for extent in extents {
-                // A blob that occurs again has all its pieces already.
+                // Record a blob's pieces only the first time it occurs.
                 if pieces[extent.blob]?.sizeBytes ?? 0 == extent.offset {
                     let piece = Piece(
                         path: entry.path, fileOffset: fileOffset, length: extent.length)

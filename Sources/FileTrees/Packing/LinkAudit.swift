@@ -14,7 +14,7 @@ package struct LooseLink: Hashable, Sendable {
 /// Finds the links of a tree whose targets are not in it.
 struct LinkAudit {
     private let roots: [[UInt8]]
-    /// The hashes of all paths; a collision only costs a warning.
+    /// The hashes of all paths; a collision at worst hides a warning.
     private var paths: Set<UInt64> = []
     private var linkPaths: Set<UInt64> = []
     private var links: [(path: TreePath, local: [UInt8], target: [UInt8])] = []

@@ -9,7 +9,7 @@ package struct LinkTargets {
     /// How many levels of links inside targets are followed; each level costs a walk.
     private static let roundsMax = 8
 
-    /// Names a task's folder, and the selection that tells changed files from its inputs.
+    /// Takes a task's folder, and a selection that separates changed files from inputs.
     package init(in folder: String, changes: PackSelection) {
         (self.folder, self.changes) = (folder, changes)
     }
@@ -26,7 +26,7 @@ package struct LinkTargets {
         }
         let resolver = LinkResolver(target: target(of:))
         var routes = globs.literalPaths.compactMap(resolver.resolve)
-        // Intermediate links are added last, so that their own targets are not added whole.
+        // Add intermediate links last, or their whole targets would be added too.
         var passed: Set<TreePath> = []
         for round in 0...Self.roundsMax {
             var isWider = round == 0
@@ -80,7 +80,7 @@ package struct LinkTargets {
         Self.parent(of: path, in: folder)?.linkTarget(of: FileName(path.name))
     }
 
-    /// Opens a path's parent without following links, whatever a running task renames.
+    /// Opens a path's parent without following links, even if the task renames folders.
     private static func parent(of path: TreePath, in folder: String) -> Descriptor? {
         let top = Descriptor.workingDirectory.enterFolder(FileName(folder))
         return path.parent.names.reduce(top) { $0?.enterFolder(FileName($1)) }

@@ -27,7 +27,7 @@ final class OverlayChanges {
         ]
     }
 
-    /// The upper folder, if listing it can replace listing the merged folder at `path`.
+    /// The upper folder at `path`, if it alone needs to be listed to find changes.
     func listing(of path: TreePath) -> Descriptor? {
         levels.last.flatMap { $0.path == path && $0.isInPlace ? $0.upper : nil }
     }
@@ -43,7 +43,7 @@ final class OverlayChanges {
                 Level(
                     path: item.path, inputs: parent.inputs?.enterFolder(item.name), upper: upper,
                     isInPlace: parent.isInPlace && upper?.has(Self.redirect) == false))
-            // A folder's times change with its content, which is judged entry by entry.
+            // Ignore a folder's times: its entries are compared one by one.
             return before?.kind == .folder && before?.mode == now.mode ? .descend : .include
         }
         guard let before, let inputs = parent.inputs, before.kind == now.kind,

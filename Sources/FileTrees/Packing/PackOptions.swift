@@ -74,7 +74,7 @@ package struct PackOptions {
     package var isUntrusted = false
     /// Which entries are packed.
     package var selection = PackSelection.all
-    /// Folders that are selected whole; in an overlay, the upper folder must lead to them.
+    /// Folders that are packed whole; in an overlay, their parents must be in the upper layer.
     package var wholePaths: [TreePath] = []
     /// Checkpoint marks to add to the tree; the filter must leave out their folder.
     package var marks = CheckpointMarks()

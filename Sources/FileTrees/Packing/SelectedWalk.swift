@@ -65,7 +65,7 @@ final class SelectedWalk {
             return changes?.decision(on: item) ?? .include
         case .changed:
             guard let before = baseline?.stamp(of: item.path)?.status else { return .include }
-            // A folder's times change with its content, which is judged entry by entry.
+            // Ignore a folder's times: its entries are compared one by one.
             if before.kind == .folder, item.status.kind == .folder {
                 return before.mode == item.status.mode ? .descend : .include
             }

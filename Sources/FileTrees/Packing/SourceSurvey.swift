@@ -26,7 +26,7 @@ package struct SourceSurvey: Sendable {
             }
             hasher.update(writer.bytes)
         }
-        // A second edit within the same clock tick would not change the status.
+        // A file changed in this clock tick could change again without a new ctime.
         let isSettled = latestChange <= start - FileClock.resolution(of: latestChange)
         fingerprint = isSettled ? hasher.digest() : nil
     }

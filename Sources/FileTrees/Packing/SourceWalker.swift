@@ -38,9 +38,10 @@ struct WalkItem {
         return !own.split(separator: .slash).starts(with: target)
     }
 
-    /// Throws for a failed system call, unless the entry was removed or replaced and `isTolerated`.
+    /// Throws the last system call's error, unless the entry changed and `isTolerated` is set.
     ///
-    /// The removal of an entry that the user did not name is always tolerated.
+    /// Changed means removed or replaced. Removal of an entry that the user did not name is always
+    /// tolerated.
     func tolerateChange(_ isTolerated: Bool) throws(FileTreeError) {
         guard [ENOENT, ELOOP, ENOTDIR, ENXIO, EINVAL].contains(errno) else {
             throw .system("read", localPath)
@@ -59,7 +60,7 @@ final class SourceWalker {
         let folder: Descriptor
         var listing: FolderListing
         var rules: IgnoreRules?
-        /// Whether the walk has yielded the folder; a searched one is yielded only on a match.
+        /// Whether the folder was yielded; a searched one waits for a match inside it.
         var isYielded: Bool
     }
 
@@ -164,7 +165,7 @@ final class SourceWalker {
             raw = item.folder.rawStatus(of: item.name, follows: true)
         }
         let cause = errno
-        // An editor that is saving may recreate a vanished file, so the packer retries.
+        // Keep a vanished file for the packer to retry: an editor may be saving it.
         item.status = raw.map { FileStatus($0) } ?? .vanished
         item.device = raw?.st_dev ?? 0
         let verdict = levels[last].rules?.verdict(on: name, kind: item.status.kind) ?? .send
@@ -184,7 +185,7 @@ final class SourceWalker {
             try item.tolerateChange(isUntrusted)
             if isUntrusted { return }
         }
-        // A folder beyond the depth limit is yielded, not searched, and is refused then.
+        // Yield a folder beyond the depth limit unsearched, so that it gets refused.
         let isSearched = verdict == .search || (!isUntrusted && DownloadNames.holdsOurs(item))
         guard isSearched, levels.count <= TreeLimits.depthMax else { return found = item }
         try enter(item, isYielded: false)

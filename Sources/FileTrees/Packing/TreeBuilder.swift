@@ -55,7 +55,7 @@ final class TreeBuilder {
     func addToPack(_ content: UnsafeRawBufferPointer, path: TreePath) throws {
         waiting.append(.packed(pack.count..<pack.count + content.count))
         pack.append(contentsOf: content)
-        // A size-weighted hash of the path ends a pack, so every upload cuts at the same files.
+        // Cut packs by path hash, weighted by size, so every upload cuts at the same files.
         let endsPack = Int(path.stableHash >> 8) % Self.packSizeBytesMin < content.count
         let isFull = pack.count > TreeLimits.contentSizeBytesMax - Self.packedSizeBytesMax
         if isFull || (endsPack && pack.count >= Self.packSizeBytesMin) { try seal() }

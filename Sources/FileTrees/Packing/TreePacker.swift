@@ -151,7 +151,7 @@ private final class EntryPacker {
         return true
     }
 
-    /// Reads a file only up to its initial size, so a growing file ends and task limits hold.
+    /// Reads only a file's initial size, so that a growing file can't exceed task limits.
     private func read(_ item: WalkItem, as entry: TreeEntry) throws {
         guard let file = item.folder.openFile(item.name, follows: item.follows) else {
             return try skip(item)
@@ -163,7 +163,7 @@ private final class EntryPacker {
         let status = isUntrusted ? item.status : opened
         var entry = entry
         (entry.mode, entry.modifiedNanoseconds) = (status.mode, status.modifiedNanoseconds)
-        // A second edit in the same clock tick would keep the status (Git's "racily clean").
+        // Don't reuse a just-changed file: another edit could keep its status ("racily clean").
         let isReusable =
             FileClock.hasPassed(status.changedNanoseconds) && !uncachedPaths.contains(item.path)
         let sizeBytes = status.sizeBytes

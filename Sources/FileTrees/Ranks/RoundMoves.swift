@@ -1,23 +1,22 @@
-/// The folders that ranks renamed or removed since the last merge round, and the effect on files
-/// that other ranks wrote meanwhile.
+/// Tracks the folders that ranks renamed or removed in a round, and where other ranks' files in
+/// them end up.
 ///
-/// Only the nodes' clocks order a write and a move. If the order is unclear, a file survives a
-/// removal but follows a rename, because programs write, synchronize and rename in quick
-/// succession.
+/// Writes and moves are ordered by the nodes' clocks. If too close to tell, a file survives a
+/// removal but follows a rename, since programs write, synchronize and rename in quick succession.
 struct RoundMoves {
     /// Where a file ends up after other ranks' moves.
     enum Fate: Equatable {
         case lies(at: TreePath)
         case removed
-        /// The file was rewritten after its folder's last rename; the renamed version is lost.
+        /// The file was rewritten after its folder was renamed, so its old version is lost.
         case overtook(rank: Int)
     }
 
     private struct Shared {
         var move: FolderMove
-        /// The ranks that made this move, lowest first; on a shared disk it would happen once.
+        /// The ranks that made this same move, lowest first; it is applied once.
         var ranks: [Int]
-        /// Whether the first rank recreated the folder; `isRefilled` if it also put files in it.
+        /// Whether the first rank recreated the folder after moving it.
         let isRemade: Bool
         let isRefilled: Bool
 

@@ -29,7 +29,7 @@ package struct SharedFolder {
         let rank: Int
         let item: FileListing.Item
         let content: BlobDigest?
-        /// Whether the rank had the path before.
+        /// Whether the rank had this path before the change.
         let isKnown: Bool
     }
 

@@ -68,7 +68,7 @@ final class DownloadLedger {
         for (shard, records) in unsaved { Self.append(records.bytes, to: "\(folder)/\(shard)") }
     }
 
-    /// Files that are written together have close inodes, and so share a shard.
+    /// The shard for a file, by inode, so that files written together share one.
     private static func shard(of status: FileStatus) -> UInt64 {
         FileStatus.mixed(status.inode >> 8) % shardCount
     }

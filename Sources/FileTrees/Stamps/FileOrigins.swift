@@ -12,7 +12,7 @@ package final class FileOrigins {
 
     private let upload: UploadCache?
     let ledger: DownloadLedger
-    /// Whether Git ignores each sent file, by its fingerprint.
+    /// Maps each sent file's fingerprint to whether Git ignores it.
     private lazy var sent: [UInt64: Bool] = {
         var files: [UInt64: Bool] = [:]
         forEachSent { files[$0.status.fingerprint] = $0.isIgnored }
@@ -85,7 +85,7 @@ package final class FileOrigins {
     func isKnown(_ status: FileStatus) -> Bool { wasDownloaded(status) || wasSent(status) }
 
     func recordDownload(_ status: FileStatus, by author: String) {
-        // With equal mtime and ctime, an edit in the same clock tick would go unnoticed.
+        // Skip a file whose mtime equals its ctime: an edit in that tick would go unnoticed.
         guard status.kind == .link || status.modifiedNanoseconds != status.changedNanoseconds
         else { return }
         ledger.add(status, author: Self.hash(author))
