@@ -9,7 +9,7 @@ import Runner
 /// The daemon's validated settings, with defaults applied.
 struct DaemonSettings {
     var dataDirectory: String
-    /// Set if the system service started this node, and `--data-dir` was not given.
+    /// Startup checks for the system service's node; `nil` for others or with `--data-dir`.
     var service: ServiceStart?
     var name: String
     var bind: PeerAddress
