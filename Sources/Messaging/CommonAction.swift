@@ -3,15 +3,15 @@ package import Model
 
 /// What a component of any target may ask `Node` to do.
 ///
-/// A component changes its own state, and returns a list of its target's actions. `Node` performs them
-/// in order, and each may call into any component, the same one included. So a step that depends on the
-/// result of an earlier action must be an action itself.
+/// A component changes its own state and returns actions. `Node` performs them in order, possibly
+/// calling back into that component. An action has not run when it is returned, so any step that
+/// needs its result must be a later action.
 package enum CommonAction: Sendable {
     /// Answer a client.
     case reply(RequestID, NodeReply)
     /// Send something to a peer, or change what this node advertises.
     case gossip(GossipEvent)
-    /// Write a line into the log, perhaps about one task.
+    /// Log a message, optionally about a task.
     case notice(Severity, String, task: TaskID? = nil)
     /// Count a peer's message as dropped; the reason is the label of a metric.
     case drop(String)
@@ -49,7 +49,7 @@ extension TargetAction {
         _ message: PeerMessage, to peer: NodeID, via channel: Channel = .stream
     ) -> Self { .gossip(.send(payload: message.encoded, to: peer, via: channel)) }
 
-    /// Writes a line into the log.
+    /// Logs a message.
     package static func notice(_ severity: Severity, _ text: String) -> Self {
         .common(.notice(severity, text))
     }

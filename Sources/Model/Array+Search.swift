@@ -1,5 +1,5 @@
 extension Array {
-    /// The length of the leading run for which `isBefore` holds; it must hold for no later element.
+    /// Finds the first index at which `isBefore` fails; it must fail for all later elements too.
     @inlinable public func partitionPoint(_ isBefore: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {

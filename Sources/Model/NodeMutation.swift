@@ -2,9 +2,9 @@
 package enum NodeMutation: String, MutationSwitch {
     /// Starts a created container without checking the lease again.
     case startsUnchecked
-    /// Counts tasks at their reservations, whatever they use.
+    /// Counts tasks' reservations and ignores their measured use.
     case ignoresMeasuredUse
-    /// Claims as many unmeasured tasks as their small reservations allow.
+    /// Claims as many tasks as their reservations allow, before measuring their real use.
     case skipsSlowStart
     /// Counts the kill of a displaced task as that task's own failure.
     case failsDisplacedTasks
@@ -12,7 +12,7 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsInheritedDevices
     /// Reserves no named resources for the containers of an earlier daemon.
     case forgetsInheritedCounts
-    /// Drops an earlier holder's outputs when closing a task with its reported outcome.
+    /// Omits the outputs when closing a task with the outcome that a lost holder reported.
     case closesWithoutOutputs
     /// Drops file trees after their grace period, although a task names them.
     case dropsNamedTrees
@@ -22,7 +22,7 @@ package enum NodeMutation: String, MutationSwitch {
     case skipsRepair
     /// Runs a task's software whether or not the node has the system files that it needs.
     case ignoresSystemFiles
-    /// Asks for a task without the delay for data that the node lacks.
+    /// Claims a task without the delay that applies when the node lacks its data.
     case ignoresMissingData
     /// Starts from the locally known checkpoint without asking peers for a newer one.
     case skipsCheckpointInquiry
@@ -52,9 +52,9 @@ package enum NodeMutation: String, MutationSwitch {
     case startsBesideVictims
     /// Preempts another submitter's task without checking the resulting dominant shares.
     case preemptsWithoutShares
-    /// Preempts by share while an earlier claim of the submitter still waits for its victims.
+    /// Preempts by share although the submitter's previous preemption has not finished.
     case preemptsOnStaleShares
-    /// Starts a new chunk whenever one closes, even if that one was stopped or out of order.
+    /// Starts a new chunk whenever any chunk closes, even a stopped or out-of-order one.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.
     case endsArrayOnFlag
@@ -70,7 +70,7 @@ package enum NodeMutation: String, MutationSwitch {
     case importsPartOfOutputs
     /// Evicts outputs although an open task takes them as inputs.
     case evictsNeededOutputs
-    /// Unreferences a collected chunk's trees before its result page has arrived.
+    /// Releases a collected chunk's file trees before its result page has arrived.
     case forgetsTreesOfUnpagedChunks
     /// Keeps claiming tasks that a bulk cancel in progress has selected.
     case skipsCancelHold
@@ -86,7 +86,7 @@ package enum NodeMutation: String, MutationSwitch {
     case firesPausedRuns
     /// Goes by its own wall clock, whatever its peers' clocks show.
     case trustsOwnClock
-    /// Adds or resumes a schedule by clock readings from before the request, which lag after a freeze.
+    /// Adds or resumes a schedule by clock readings older than the request, which may be stale.
     case trustsOldClockReadings
     /// Starts a delayed task at once.
     case ignoresStartTime
@@ -130,23 +130,24 @@ package enum NodeMutation: String, MutationSwitch {
     case deletesPartialFiles
     /// Deletes the files that an attempt could not store.
     case deletesUnstoredFiles
-    /// Deletes a kept folder once it is stored as a tree, although no task refers to that tree.
+    /// Deletes a kept `/work` once it is stored as a tree, although no task refers to that tree.
     case trustsUnnamedTrees
-    /// Deletes an array member's kept folder once its chunk is closed and folded.
+    /// Deletes an array member's kept `/work` once its chunk is closed and folded.
     case deletesFoldersWithChunks
-    /// Deletes a kept folder to free space without recording that in its task.
+    /// Deletes a kept `/work` to free space, without noting that in the task's record.
     case removesFoldersSilently
     /// Blames the program for a failure right after a pause.
     case blamesPausedTasks
     /// Evicts unfetched results as readily as fetched ones.
     case evictsUnfetchedResults
-    /// Removes the last copy of an unfetched result without recording that in its task.
+    /// Removes the last copy of an unfetched result without noting that in the task's record.
     case removesResultsSilently
     /// Promises a peer to keep a result that it is handing over, then drops the result.
     case dropsPromisedResults
-    /// Goes on claiming the members of an array that fail at once on this node, or on one of its GPUs.
+    /// Keeps claiming an array's members although they fail at once on this node or GPU.
     case ignoresQuickFailures
-    /// Backs off from a quickly failing array even if it fails on every node.
+    /// Backs off from a quickly failing array as if this node were at fault, though it fails
+    /// everywhere.
     case backsOffAlone
     /// Hands out a GPU that other programs have filled.
     case ignoresBusyGPUs

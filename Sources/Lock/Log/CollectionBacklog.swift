@@ -1,10 +1,10 @@
 import Model
 
-/// The submission dots of garbage-collected tasks that the log has not recorded yet.
+/// The birth dots of collected tasks whose collection is not in the lock's log yet.
 ///
-/// All voters and learners keep them, because any may be the next leader.
+/// All voters and learners keep this backlog, because any of them may be the next leader.
 struct CollectionBacklog: Sendable {
-    /// The most dots buffered; further tasks keep their lock entry until the leader asks again.
+    /// The most dots buffered; any more are dropped, and the leader requests them again later.
     static let countMax = 65_536
 
     private var births: Set<BirthDot> = []
@@ -29,7 +29,7 @@ struct CollectionBacklog: Sendable {
     /// Clears the backlog, which was for an earlier generation's log.
     mutating func enterNewGeneration() { births = [] }
 
-    /// The next `collect` to propose; an emptied backlog asks again for the dots it had to drop.
+    /// The next `collect` to propose; if none is left, requests the dots dropped on overflow.
     mutating func nextOperation(
         recorded: BirthIntervals, emit: (LockEffect) -> Void
     ) -> LockOperation? {

@@ -5,7 +5,7 @@ struct LockWriteQueue: Sendable {
     private struct Pending: Sendable {
         let ticket: LockTicket
         var writes: [DurableWrite]
-        /// The key of the single row written, if a newer value may replace it.
+        /// The key of the row, if this write sets one row that a newer value may replace.
         let row: [UInt8]?
     }
 
@@ -32,7 +32,7 @@ struct LockWriteQueue: Sendable {
     mutating func overwrite(row: [UInt8], with value: [UInt8], emit: (LockEffect) -> Void) {
         let write = DurableWrite.put(.session, key: row, value: value)
         if retryDue != nil, let index = pending.lastIndex(where: { $0.row == row }) {
-            // The disk is failing: the new value replaces the one that waits.
+            // // The disk is failing, so replace the queued value.
             pending[index].writes = [write]
         } else {
             append([write], row: row, emit: emit)
@@ -49,13 +49,13 @@ struct LockWriteQueue: Sendable {
     /// Schedules a retry after a failed write.
     mutating func didFail(at now: Instant) { retryDue = retryDue ?? now + Self.retryInterval }
 
-    /// Emits all pending writes as one, in order, if the retry is due.
+    /// Retries all pending writes as one ordered batch, if that is due.
     ///
-    /// Until it succeeds, no message that depends on them leaves the node. The other voters go on.
+    /// Messages that depend on them wait until it succeeds. Other voters are not blocked.
     mutating func retryIfDue(at now: Instant, emit: (LockEffect) -> Void) {
         guard let due = retryDue, due <= now else { return }
         retryDue = nil
-        // Keep only the newest value of each row: another may have arrived during the last attempt.
+        // // Keep only each row's newest value; a second may have been queued during the last try.
         var rows: Set<[UInt8]> = []
         pending = pending.reversed().filter { write in
             write.row.map { rows.insert($0).inserted } ?? true

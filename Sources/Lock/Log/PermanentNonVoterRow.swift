@@ -2,7 +2,7 @@ import Model
 
 /// The disk marker of a node that has lost its Raft state and must never vote again.
 ///
-/// It holds in later generations too: the node no longer knows in which one it voted.
+/// It applies to later generations too, since the node may have voted in any of them.
 enum PermanentNonVoterRow {
     static let key: [UInt8] = [9]
 

@@ -3,16 +3,15 @@ import Raft
 
 /// This node's replica: the Raft engine, the table that its entries build, and the lock clock.
 ///
-/// The lock clock measures how long a task must wait before it is granted again. The leader stamps
-/// each entry when it proposes it, and the table keeps the latest stamp. Between two entries the clock
-/// never advances by more than the time that passed between their proposals. So a task that must wait
-/// for a lease to end does so under any leader.
+/// The lock clock times the wait before a task is granted again. The leader stamps each entry with
+/// it, and the table keeps the latest stamp. Between two proposals it never runs faster than real
+/// time, so a change of leader cannot shorten the wait for a lease to end.
 struct ReplicatedLog: Sendable {
     enum ApplyResult: Sendable {
         case applied(AppliedEntry)
         /// This version cannot decode the entry; the replica has stopped.
         case unreadable
-        /// Only under the mutation `skipsUnreadable`.
+        /// The entry was ignored; happens only under the mutation `skipsUnreadable`.
         case skipped
     }
 
@@ -21,7 +20,7 @@ struct ReplicatedLog: Sendable {
         let request: LockRequest
         /// The results; `nil` if a newer request was already applied.
         let results: [LockResult]?
-        /// The sessions that the entry opened, if it is of the current term.
+        /// The sessions that the entry opened; empty if it is from an earlier term.
         let openedSessions: [SessionID]
         let notices: [LockTable.Notice]
     }
@@ -162,7 +161,8 @@ struct ReplicatedLog: Sendable {
         }
         appliedSizeBytes += bytes.count
         let opening = payload.request.operations.compactMap { operation -> SessionID? in
-            // Skip sessions of earlier terms: another leader may have given them a longer lease.
+            // // Omit sessions from earlier terms: an earlier leader may have granted them a longer
+            // lease than this leader would assume.
             guard case .openSession(let session, _, _, _) = operation, term == engine.term else {
                 return nil
             }
@@ -171,8 +171,8 @@ struct ReplicatedLog: Sendable {
         let before = clock(at: now)
         var notices: [LockTable.Notice] = []
         let results = table.apply(payload, index: index) { notices.append($0) }
-        // The leader keeps its running clock, which is ahead of the entry's stamp by the commit
-        // time. All other nodes take the time from the entry.
+        // // Followers set their clock to the entry's stamp. The leader keeps its own clock, which
+        // ran on during the commit.
         let lead = isLeading && before > table.clock ? before - table.clock : 0
         resetClock(at: now - .nanoseconds(Int64(clamping: lead)))
         return .applied(
@@ -218,12 +218,12 @@ struct ReplicatedLog: Sendable {
         table.clock.saturatingAdding(UInt64(clamping: (now - clockSample).nanoseconds))
     }
 
-    /// Lets the lock clock run on from the table's latest stamp, starting at `time`.
+    /// Restarts the lock clock from the table's latest stamp at `time`.
     mutating func resetClock(at time: Instant) { clockSample = time }
 
-    /// Resets the lock clock if this new leader has unapplied entries besides its own first one.
+    /// Resets the lock clock if this new leader still has earlier leaders' entries to apply.
     ///
-    /// Other leaders stamped those entries, and their clocks may be far behind this one.
+    /// The stamps of those entries may be far behind this node's running clock.
     mutating func didBecomeLeader(at now: Instant) {
         if engine.appliedIndex + 1 < engine.lastIndex { resetClock(at: now) }
     }
@@ -233,12 +233,10 @@ struct ReplicatedLog: Sendable {
     /// The lock's epoch, raised by each forced quorum.
     var generation: UInt32 { table.generation }
 
-    /// Drops the table for a later generation.
+    /// Resets the table on entering a later generation.
     ///
-    /// The engine stays until `join` or `start` replaces it.
-    ///
-    /// A permanent non-voter stays one, since the generation of its lost votes is unknown, unless
-    /// it forces the new generation itself.
+    /// `join` or `start` replaces the engine afterwards. A permanent non-voter regains its vote
+    /// only if `isForcedHere`, since it may have voted in any other generation.
     mutating func enter(generation: UInt32, isForcedHere: Bool) {
         invariant(
             generation > table.generation, "generation \(generation) follows \(table.generation)")

@@ -13,23 +13,23 @@ struct GenerationGate: Sendable {
         case redirect
         /// Enter the message's generation, then deliver it.
         case follow
-        /// Two locks are live and this node's is older: end the session, then `follow`.
+        /// This node's lock is the older of two live ones: end its session, then `follow`.
         case yield
     }
 
-    /// How far ahead another generation may be.
+    /// The largest accepted jump in generation number.
     ///
     /// No node has missed that many recoveries.
     static let stepMax: UInt32 = 1 << 20
     /// The largest jump in generation number that one forced quorum causes, plus a margin.
     private static let usualStepMax: UInt32 = 1 << 13
-    /// The minimum time in a generation before a step above `usualStepMax`.
+    /// How long after a generation change a jump above `usualStepMax` is refused.
     private static let largeStepInterval: Duration = .seconds(60)
     /// The minimum time between two reports of another lock.
     private static let reportInterval: Duration = .seconds(60)
 
     private let configuration: LockConfiguration
-    /// A later generation that this node heard of during its start-up poll, and from whom.
+    /// A later generation seen during the startup poll, and its sender.
     private var deferred: (generation: UInt32, sender: NodeID)?
     /// When this node last followed another node into a later generation.
     private var followedAt: Instant?
@@ -40,8 +40,8 @@ struct GenerationGate: Sendable {
 
     /// Decides how to handle a message of `generation`.
     ///
-    /// A forced generation that `isUnwritten` must not be revealed. While the node `isPolling`
-    /// after startup, later generations are deferred so that its own leader can reply first.
+    /// A forced generation stays secret until it is on disk (`isUnwritten`). During the startup
+    /// poll, later generations are deferred so that this node's leader can reply first.
     mutating func admit(
         _ message: LockMessage, of generation: UInt32, from sender: NodeID, view: QuorumView,
         isUnwritten: Bool, isPolling: Bool, at now: Instant, emit: (LockEffect) -> Void
@@ -64,7 +64,7 @@ struct GenerationGate: Sendable {
         return .drop
     }
 
-    /// Returns the generation to follow after the start-up poll, unless the node's own is alive.
+    /// Returns the deferred later generation, unless this node's own still has a quorum.
     mutating func takeDeferred(
         view: QuorumView, isUnwritten: Bool
     ) -> (generation: UInt32, sender: NodeID)? {
@@ -80,10 +80,9 @@ struct GenerationGate: Sendable {
         if !isForcedHere { followedAt = now }
     }
 
-    /// Whether to accept a jump of `step` generations now; this limits how fast the number rises.
+    /// Whether the rate limit allows a jump of `step` generations now.
     ///
-    /// Once the numbers run out no quorum can be forced, so exhausting them must take an attacker
-    /// days.
+    /// The limit makes an attacker need days to use up the numbers, which would prevent recovery.
     private func isCredible(step: UInt32, at now: Instant) -> Bool {
         guard step <= Self.stepMax else { return false }
         guard let followedAt else { return true }
@@ -92,10 +91,10 @@ struct GenerationGate: Sendable {
         return now - followedAt >= pause
     }
 
-    /// Handles a second live lock, as after operators forced a quorum in two partitions.
+    /// Handles a second live lock, which arises if operators force a quorum in two partitions.
     ///
-    /// Of two forced generations, the later one wins. A node in generation 1 never switches,
-    /// because one malicious member could otherwise end that generation.
+    /// If both generations were forced, the later one wins. A node in the original generation 1
+    /// never switches, or one malicious member could end it by claiming to lead a later one.
     private mutating func meetOtherLock(
         _ generation: UInt32, leader: NodeID, view: QuorumView, at now: Instant,
         emit: (LockEffect) -> Void

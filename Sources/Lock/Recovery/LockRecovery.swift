@@ -16,8 +16,9 @@ package struct LockRecovery: Sendable {
         package var node: NodeID
         /// Whether the attempt may still be running.
         package var isLive: Bool
-        /// Whether the task must not run elsewhere until its node is back or forgotten: its policy
-        /// is to wait, or never to rerun.
+        /// Whether the task must not run elsewhere until its node is back or forgotten.
+        ///
+        /// This holds if its policy is to wait, or never to rerun.
         package var waits: Bool
         /// The attempt and failure counts.
         package var count: AttemptCount
@@ -76,7 +77,7 @@ package struct LockRecovery: Sendable {
     /// The birth dots of collected tasks, as intervals.
     package var collected: [(first: BirthDot, last: UInt64)] = []
 
-    /// The latest generation in any token, or 0; those above `highest` are ignored as forged.
+    /// The latest generation in the known tokens, or 0; any above `highest` is ignored as forged.
     func generation(upTo highest: UInt32) -> UInt32 {
         let tokens = attempts.map(\.token) + closes.compactMap(\.token)
         return tokens.map(\.generation).filter { $0 <= highest }.max() ?? 0
@@ -94,7 +95,7 @@ package enum RecoveryRefusal: Hashable, Sendable {
     case lostLog
     /// A majority of the voters is reachable, and may still recover.
     case voters(inReach: Int, of: Int)
-    /// This other survivor must force the quorum; two would create two locks.
+    /// The given node must force the quorum instead; if both did, there would be two locks.
     case survivor(NodeID)
     /// This member is in touch with a majority of the voters.
     case inTouch(NodeID)
@@ -146,7 +147,7 @@ extension LockTable {
         }
     }
 
-    /// Where a claim was made, if this table knows it or its session.
+    /// The machine that made the attempt's claim, if known.
     private func machine(of attempt: LockRecovery.Attempt) -> MachineID {
         if case .held(let claim)? = entries[attempt.task], claim.token == attempt.token {
             return claim.machine
@@ -164,7 +165,7 @@ extension LockTable {
                 endWait(of: task, for: node)
                 lose(task, notice: notice)
             }
-            // An evicted node's claims stay held if it still has a session in this generation.
+            // // Also free an evicted node's claims, unless it has a session in this generation.
             freeIfEvicted(node, notice: notice)
         }
         return .done

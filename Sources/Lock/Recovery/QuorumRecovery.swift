@@ -5,7 +5,7 @@ import Raft
 enum LockRecoveryObjection: UInt8, Sendable, CaseIterable {
     /// The member is in contact with a majority of the voters.
     case inTouch = 1
-    /// The member is forcing a quorum itself, or should, because its log is longer.
+    /// The member has priority: it is forcing a quorum itself, or has a longer log.
     case first = 2
 }
 
@@ -27,7 +27,7 @@ struct QuorumRecovery: Sendable {
     private struct Poll: Sendable {
         /// The tasks that the new generation starts with.
         let known: LockRecovery
-        /// A nonce that answers echo, so that those to an earlier poll are ignored.
+        /// A nonce that identifies the answers to this poll.
         let number: UInt64
         var consenting: Set<NodeID> = []
         var roundCount = 0
@@ -35,14 +35,15 @@ struct QuorumRecovery: Sendable {
         var due: Instant
     }
 
-    /// How often a member that does not answer is asked.
+    /// How many times a silent member is asked.
     static let roundsMax = 4
-    /// How long a voter may know no leader and send no Raft message before it counts as having lost
-    /// its vote, because its disk has lost the log or is a copy.
-    static let idleVoterTimeout: Duration = .seconds(60)
-    /// For how many rounds of asking all voters a "no leader" answer stays valid.
+    /// The time after which a voter with no leader and no Raft traffic counts as lost.
     ///
-    /// This allows one lost answer. A voter silent for longer may follow a leader unknown here.
+    /// Such a voter has lost its log, or runs on a copied disk.
+    static let idleVoterTimeout: Duration = .seconds(60)
+    /// How long a voter's "no leader" answer is valid, in rounds of asking every voter.
+    ///
+    /// Two rounds tolerate one lost answer. After that, the voter may have found a leader.
     private static let idleVoterRounds = 2
 
     private let configuration: LockConfiguration
@@ -106,7 +107,7 @@ struct QuorumRecovery: Sendable {
         return objection == nil
     }
 
-    /// Gives up a poll, or a forced generation that no other node has heard of yet.
+    /// Aborts the recovery poll, or a forced generation that is not announced yet.
     mutating func abort(because reason: RecoveryRefusal, emit: (LockEffect) -> Void) {
         guard poll != nil || unwritten != nil else { return }
         poll = nil
@@ -131,7 +132,7 @@ struct QuorumRecovery: Sendable {
 
     // MARK: Another node's poll
 
-    /// Answers another node's recovery poll; consent aborts this node's own recovery.
+    /// Answers another node's recovery poll; by consenting, this node aborts its own recovery.
     mutating func answerPoll(
         of sender: NodeID, logEnd end: RaftLogEnd, view: QuorumView,
         ownRefusal: RecoveryRefusal?, emit: (LockEffect) -> Void
@@ -175,10 +176,10 @@ struct QuorumRecovery: Sendable {
     /// How many voters have answered that they know no leader.
     var idleVoterCount: Int { idleVoters.count }
 
-    /// Why an operator may not force a quorum on this node, as far as it can tell without a poll.
+    /// Why this node may not force a quorum, judged without a poll.
     ///
-    /// The surviving voter with the smallest ID must do it. If no voter survives, the member with the
-    /// smallest ID must.
+    /// Only the surviving voter with the smallest ID may, or if none survives, the member with the
+    /// smallest ID.
     func refusal(
         view: QuorumView, isPermanentNonVoter: Bool, isBehind: Bool, at now: Instant
     ) -> RecoveryRefusal? {
@@ -190,10 +191,10 @@ struct QuorumRecovery: Sendable {
         let present = voters.filter { voter in
             let since = idleSince(voter, voterCount: voters.count, at: now)
             let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
-            // Only an up-to-date voter can tell that a voter is idle: others get no Raft messages.
+            // // Only up-to-date voters get Raft messages, so only they can detect idle voters.
             return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
         }
-        // A reachable majority forbids recovery, unless this voter has lost committed entries.
+        // // Refuse while a majority is reachable, unless this voter has lost committed entries.
         guard present.count <= voters.count / 2 || isVoter && isBehind else {
             return .voters(inReach: present.count, of: voters.count)
         }

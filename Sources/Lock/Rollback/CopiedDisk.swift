@@ -1,7 +1,7 @@
 import Model
 import Raft
 
-/// Detects a disk that is on another machine than where its node joined or had its last session.
+/// Detects a disk whose node joined, or had its last session, on another machine.
 ///
 /// Such a disk may be a copy whose original still votes. Two machines would then act as one voter.
 enum CopiedDisk {
@@ -14,7 +14,7 @@ enum CopiedDisk {
         return stored.machine != .unknown && stored.machine != machine
     }
 
-    /// Whether a node that starts from this disk must not vote, because its original may.
+    /// Whether the node must not vote, because its disk may be a copy of another running node's.
     static func mustNotVote(
         _ image: DurableImage, of node: NodeID, on machine: MachineID, mutation: LockMutation?
     ) -> Bool {
@@ -26,8 +26,8 @@ enum CopiedDisk {
 
     /// Whether the only voter starts on another machine.
     ///
-    /// It may have been moved, and no node could replace it, so it keeps its vote. But the original
-    /// may only be paused, and gets one lease to wake up.
+    /// It keeps its vote, since no node could replace it. It first waits for one lease, in case the
+    /// original machine is only paused.
     static func isMovedSoleVoter(
         _ image: DurableImage, _ log: RaftImage, of node: NodeID, on machine: MachineID
     ) -> Bool {

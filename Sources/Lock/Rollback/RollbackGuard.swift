@@ -3,16 +3,15 @@ import Raft
 
 /// Keeps a voter whose disk was rolled back from electing a leader that lacks committed entries.
 ///
-/// Raft assumes that a disk keeps what it has confirmed. A voter restored from a backup and a voter that
-/// lags can form a majority without some committed entries, and would grant tasks that are still held.
-/// So a starting node polls the other members, and neither campaigns nor votes meanwhile. It learns:
+/// Raft assumes that a disk keeps what it has confirmed. A voter restored from a backup and a
+/// lagging voter can form a majority that lacks committed entries, and would grant held tasks
+/// again. So before it campaigns or votes, a starting node polls the other members for:
 ///
-/// - **Commit watermarks**, which are commit indexes signed by a leader. Every member stores the highest
-///   one. A log that ends below it must not lead.
-/// - **Log ends** of the voters. A watermark is signed after its commit and may never have left its
-///   leader, but the voters' logs hold those entries anyway. They may also hold uncommitted entries, so a
-///   log end proves nothing about this disk and is not stored. It counts for one lease after the start,
-///   which bounds the delay that a liar, or a dead node with the longest log, can cause.
+/// - **Commit watermarks**: commit indexes signed by a leader. Every member stores the highest one.
+///   A node whose log ends below it must not lead.
+/// - **Log ends** of the voters, which cover commits whose watermark was never sent. They may
+///   include uncommitted entries, so they do not prove a rollback and are not stored. They count
+///   for one lease after startup, so a lying or dead node cannot delay an election for longer.
 struct RollbackGuard: Sendable {
     enum Screening: Sendable {
         case deliver
@@ -39,11 +38,11 @@ struct RollbackGuard: Sendable {
         case movedDisk
     }
 
-    /// The first lease after startup, during which any member's log reports count.
+    /// The first lease after startup, when watermarks and log ends count even from non-voters.
     ///
-    /// Any member may have become a voter since this node's log was written. A leader repairs the
-    /// log within that time, so a lying member cannot block a voter for longer. The period is
-    /// independent of `Phase`: it can end before, with or after the poll.
+    /// Any member may have become a voter since this node's log was written. One lease is enough
+    /// for a leader to repair the log, and limits how long a lying member can block a voter. The
+    /// period is independent of `Phase`.
     private struct GracePeriod: Sendable {
         let until: Instant
         /// The longest log that another node has reported.
@@ -59,7 +58,7 @@ struct RollbackGuard: Sendable {
     private var grace: GracePeriod?
     /// The highest watermark that a known voter has signed.
     private(set) var watermark: CommitWatermark?
-    /// The watermark of each member that is not a known voter; used only to restrict elections.
+    /// Watermarks signed by members not known to be voters; they only block lagging candidates.
     private var unproven: [NodeID: CommitWatermark] = [:]
 
     /// Restores the watermark and starts the poll.
@@ -118,14 +117,14 @@ struct RollbackGuard: Sendable {
         guard let until = grace?.until, until <= now else { return }
         grace = nil
         verifyLog(view: view, emit: emit)
-        // Keep them if no other voter is known: this node may no longer be the only one.
+        // // A node that knows no other voter may have missed new ones, so keep their watermarks.
         if !view.knowsNoOtherVoter { unproven = [:] }
     }
 
     /// Emits `logBehind` once it is certain that this voter's disk has lost entries.
     ///
-    /// A node that was down may have been replaced as a voter, which it learns when it renews its
-    /// lease. If it hears no leader for a whole lease, it must assume that it still votes.
+    /// The node first waits for a lease renewal, which shows whether it is still a voter. After a
+    /// whole lease without a leader, it assumes that it is.
     mutating func verifyLog(view: QuorumView, emit: (LockEffect) -> Void) {
         guard case .verifying = phase else { return }
         // A node that does not vote is not expected to have the log.
@@ -145,7 +144,7 @@ struct RollbackGuard: Sendable {
         grace?.furthestLogEnd = furthest
     }
 
-    /// Drops everything that was known about the log of an earlier generation.
+    /// Forgets the earlier generation's log.
     mutating func enterNewGeneration() {
         phase = .settled
         grace = nil
@@ -204,7 +203,7 @@ struct RollbackGuard: Sendable {
             guard !mutation.isOn(.leadsBehind) else { return .deliver }
             let candidate = RaftLogEnd(term: term, index: index)
             if isBehind(candidate) { return .dropAndSendWatermark }
-            // If this node has the longest reported log, Raft's own up-to-date check is enough.
+            // // Drop only if a longer log than both is known; otherwise Raft's own check suffices.
             return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
         case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
             // The node may have learned during its campaign that its log lacks entries.
@@ -242,9 +241,9 @@ struct RollbackGuard: Sendable {
         return end.index < highest.index
     }
 
-    /// Whether a log that ends here is shorter than one reported since startup.
+    /// Whether a peer has reported a longer log than `end` since startup.
     ///
-    /// This holds even with a known leader, which may fail before its entries arrive.
+    /// A known leader does not change this, since it may fail before sending the entries.
     func isOutdone(_ end: RaftLogEnd) -> Bool {
         guard let furthest = grace?.furthestLogEnd, !mutation.isOn(.leadsBehind) else {
             return false
@@ -257,8 +256,8 @@ struct RollbackGuard: Sendable {
 
     /// The reachable members that seem to have led since this node's log was written, sorted.
     ///
-    /// Each signed a watermark that another member relayed, so one malicious member cannot fake
-    /// this. Like voters, they are asked who leads.
+    /// They are asked who leads now. The evidence is a signed watermark relayed by a second member,
+    /// which one malicious member cannot fake.
     func laterLeaders(view: QuorumView) -> [NodeID] {
         relayedSigners.filter { signer in
             view.members.isReachable(signer) && !view.voters.contains(signer)

@@ -5,7 +5,7 @@ import Raft
 extension LockNode {
     // MARK: Requests
 
-    /// Queues an operation; a full queue drops it like a lost message, and the caller retries.
+    /// Queues an operation; if the queue is full, it is dropped and the caller must retry.
     mutating func submit(_ operation: LockOperation, at now: Instant, emit: (LockEffect) -> Void) {
         if client.requests.append(operation) { sendNext(at: now, emit: emit) }
     }
@@ -16,7 +16,7 @@ extension LockNode {
         }
     }
 
-    /// Sends the request in flight again, to whichever node may lead now.
+    /// Resends the request in flight to the likely leader.
     mutating func resend(at now: Instant, emit: (LockEffect) -> Void) {
         guard let (request, hasTimedOut) = client.requests.retry(at: now) else { return }
         if hasTimedOut { doubtLeader(at: now, emit: emit) }
@@ -60,7 +60,7 @@ extension LockNode {
 
     // MARK: Renewals
 
-    /// Sends a renewal as a datagram, or a retry over a stream.
+    /// Sends a lease renewal: first as a datagram, and over a stream when retrying.
     mutating func renew(at now: Instant, emit: (LockEffect) -> Void) {
         guard case .send(let session, let hasTimedOut) = client.checkRenewal(at: now) else {
             return

@@ -27,7 +27,7 @@ extension LockNode {
         broadcastGeneration(via: .stream, emit: emit)
     }
 
-    /// As the leader of a forced generation, announces it to all reachable members.
+    /// Announces a forced generation to all reachable members, if this node leads it.
     mutating func announceGeneration(
         via channel: Channel = .stream, at now: Instant, emit: (LockEffect) -> Void
     ) {
@@ -44,7 +44,7 @@ extension LockNode {
 
     // MARK: Following a generation
 
-    /// Returns whether to handle a message, after entering its generation if that is called for.
+    /// Returns whether to handle a message; first enters its generation if necessary.
     mutating func admit(
         _ message: LockMessage, of generation: UInt32, from sender: NodeID, at now: Instant,
         emit: (LockEffect) -> Void
@@ -76,7 +76,7 @@ extension LockNode {
         let wasLeader = isLeader
         recovery.abort(because: .survivor(sender), emit: emit)
         enter(generation, isForcedHere: false, at: now, emit: emit)
-        // If the sender does not lead, it will name the leader.
+        // // A wrong guess is harmless: the sender redirects to the leader.
         tracker.assumeLeader(sender)
         log.join(seed: random.next(), writes: &writes, at: now, emit: emit)
         if wasLeader { emit(.leaderChanged(nil)) }

@@ -27,7 +27,7 @@ extension LockNode {
         }
     }
 
-    /// Serves the session replacements that waited for the table to be up to date.
+    /// Serves the `openSession` requests that waited for the table to be up to date.
     mutating func serveHeldOpenings(at now: Instant, emit: (LockEffect) -> Void) {
         let requests = leadership?.leases.releaseOpenings(engine: log.engine) ?? []
         for request in requests { serve(request, from: request.client, at: now, emit: emit) }
@@ -51,7 +51,7 @@ extension LockNode {
 
     // MARK: Renewals
 
-    /// Starts the read that confirms a renewal.
+    /// Starts the Raft read that confirms a renewal.
     ///
     /// Renewals that can wait share a heartbeat round.
     mutating func serve(
@@ -69,7 +69,7 @@ extension LockNode {
         raft(.readIndex(context: context, within: delay), at: now, emit: emit)
     }
 
-    /// Answers a confirmed renewal, and sends any watermark or key-ring changes its node lacks.
+    /// Answers a confirmed renewal, and sends the node any watermark or key-ring change it lacks.
     mutating func answerRenewal(_ context: UInt64, at now: Instant, emit: (LockEffect) -> Void) {
         guard let verdict = leadership?.leases.readConfirmed(context, table: log.table, at: now)
         else { return }
@@ -151,7 +151,7 @@ extension LockNode {
         confirmDepartures(emit: emit)
     }
 
-    /// Tells leaving nodes that their vote is gone.
+    /// Tells leaving nodes that they no longer vote.
     ///
     /// They ask again if the message is lost.
     func confirmDepartures(emit: (LockEffect) -> Void) {

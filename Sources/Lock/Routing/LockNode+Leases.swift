@@ -20,13 +20,13 @@ extension LockNode {
 
     /// Shortens this node's lease, if the request comes from the leader.
     mutating func adopt(_ limit: LeaseLimit, at now: Instant, emit: (LockEffect) -> Void) {
-        // Renew to find the real leader, which will repeat its request.
+        // // The sender is not the known leader. A renewal finds the real one, which asks again.
         guard limit.leader == leader else { return client.renewSoon(at: now) }
         if client.adopt(limit, writes: &writes, at: now, emit: emit) { renew(at: now, emit: emit) }
         confirmLimitIfAdopted(at: now, emit: emit)
     }
 
-    /// Tells the leader once guard and disk have the shorter deadline.
+    /// Confirms a shortened lease to the leader, once the guard and the disk have it.
     mutating func confirmLimitIfAdopted(at now: Instant, emit: (LockEffect) -> Void) {
         guard let limit = client.takeAdoptedLimit(writes: writes) else { return }
         guard limit.leader == id else {
@@ -39,7 +39,7 @@ extension LockNode {
 
     // MARK: Time left
 
-    /// Updates the leader's countdowns, and tells the members when that is due.
+    /// Updates the leader's countdowns, and announces them to the members when due.
     mutating func announceCountdowns(at now: Instant, emit: (LockEffect) -> Void) {
         guard let leases = leadership?.leases else { return }
         let announcement = countdowns.lead(

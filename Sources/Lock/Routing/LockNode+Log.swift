@@ -16,7 +16,7 @@ extension LockNode {
     ) {
         let isTrusted = view.trusts(
             sender, term: message.term, engine: log.engine, isPolling: rollback.isPolling)
-        // The sender may be a voter unknown here; a renewal fetches the current voters.
+        // // Ignore the message, but renew the lease to learn whether the sender is a new voter.
         guard isTrusted else { return client.renewSoon(at: now) }
         recovery.markActive(sender)
         let screening = rollback.screen(message.content, logEnd: log.engine.logEnd)
@@ -85,8 +85,8 @@ extension LockNode {
 
     /// Picks a Raft message's channel: a quiescent leader's heartbeats are datagrams.
     ///
-    /// After a lost one, the next takes a stream. A reply takes its request's channel, which may be
-    /// the only one that works.
+    /// After a lost heartbeat, the next uses a stream. A reply uses its request's channel, which
+    /// may be the only one that works.
     private func channel(for message: RaftMessage, to peer: NodeID) -> Channel {
         switch message.content {
         case .append(_, _, _, _, _, let quiescence) where quiescence > .zero: .datagram

@@ -7,7 +7,7 @@ extension LockNode {
         _ bytes: [UInt8], from sender: NodeID, via channel: Channel, at now: Instant,
         emit: (LockEffect) -> Void
     ) {
-        // A sender with this node's own ID is a duplicate, and is not trusted.
+        // // Ignore a duplicate node that has this node's ID.
         guard sender != id, var message = try? LockMessage(decoding: bytes) else { return }
         var generation: UInt32 = 1
         if case .ofGeneration(let later, let inner) = message {
@@ -30,8 +30,7 @@ extension LockNode {
         emit(.send(message.encoded, to: peer, via: channel))
     }
 
-    /// Redirects a node to the leader, and checks that the leader is alive: the node may already
-    /// have tried it in vain.
+    /// Redirects a node to the leader, and probes the leader in case the node failed to reach it.
     mutating func redirect(_ node: NodeID, at now: Instant, emit: (LockEffect) -> Void) {
         raft(.doubtLeader, at: now, emit: emit)
         send(.redirect(leader: leader), to: node, via: incoming?.channel ?? .stream, emit: emit)

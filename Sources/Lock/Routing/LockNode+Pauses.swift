@@ -1,17 +1,17 @@
 package import Model
 import Raft
 
-/// What the lock does for paused tasks: it counts absences, drops claims, and allows resuming.
+/// Handles paused tasks: times their nodes' absences, drops claims, and allows resuming.
 extension LockNode {
-    /// Since when a node with waiting claims is absent, by the leader's count; `nil` if it is not.
+    /// When a node with waiting claims became absent, by the leader's count; `nil` if present.
     package func absence(of node: NodeID) -> Instant? { absences.begun[node]?.start }
 
-    /// Since when a member is out of reach; `nil` if it is not.
+    /// When a member became unreachable; `nil` if it is reachable.
     package func silence(of node: NodeID) -> Instant? {
         members[node].flatMap { $0.isInReach ? nil : $0.since }
     }
 
-    /// As the leader, the claims that wait for absent nodes, in order.
+    /// The claims that wait for absent nodes, sorted; empty except on the leader.
     package var absentClaims: [(claim: ContainerID, node: NodeID, since: Instant)] {
         guard isLeader else { return [] }
         return absences.begun.sorted { $0.key < $1.key }.flatMap { node, absence in
@@ -22,7 +22,7 @@ extension LockNode {
         }
     }
 
-    /// The nodes that have a session; only members of the log know.
+    /// The nodes that have a session; known only to voters and learners.
     package var nodesWithSessions: Set<NodeID> { Set(log.table.sessions.values.map(\.node)) }
 
     /// How long leases are, as far as this node knows.
@@ -32,8 +32,9 @@ extension LockNode {
 
     /// Whether a paused container may run again under this claim.
     ///
-    /// A forced generation may have taken the claim from a stale table, while another node runs the
-    /// task under an old lease. A token of the new generation proves that all old leases are over.
+    /// A claim from before a forced quorum may be stale, with another node running the task under
+    /// an old lease. So it must wait for the recovery to end; a claim of the new generation need
+    /// not.
     package func mayResume(_ claim: ContainerID, at now: Instant) -> Bool {
         guard let session, now < session.leaseUntil, client.holds(claim) else { return false }
         return claim.token.generation == generation || recoveredGeneration == generation
@@ -60,7 +61,7 @@ extension LockNode {
         }
     }
 
-    /// Tells a holder of claims, with each renewal, that the recovery is over.
+    /// Tells a renewing node with claims that a forced quorum's recovery is over.
     mutating func confirmRecovery(to renewal: LeaseService.Renewal, emit: (LockEffect) -> Void) {
         guard generation > 1, !log.table.isRecovering,
             log.table.sessions[renewal.session]?.claims.isEmpty == false

@@ -1,7 +1,7 @@
 import Model
 import Raft
 
-/// Carries the questions and answers of `RollbackGuard`.
+/// Sends and handles the messages of `RollbackGuard`.
 extension LockNode {
     /// Asks members for their commit watermark and log end.
     ///
@@ -11,7 +11,7 @@ extension LockNode {
         for node in nodes {
             let isVoter = voters.contains(node)
             send(.askWatermark, to: node, via: isVoter ? .stream : .datagram, emit: emit)
-            // Send the log end unasked: the voter may have polled before this node was up.
+            // // Also send this node's log end, since the voter may have polled while it was down.
             if isVoter { sendLogEnd(to: node, emit: emit) }
         }
     }
@@ -40,10 +40,9 @@ extension LockNode {
         send(.watermark(watermark), to: node, via: channel, emit: emit)
     }
 
-    /// Tells a node how far this log goes, if this node could lead with it.
+    /// Sends this node's log end to a peer, if this node may campaign.
     ///
-    /// Entries that are not durable yet count too: the asker may have acknowledged them before its
-    /// restart.
+    /// Entries not yet on disk count too: the peer may have acknowledged them before it restarted.
     func sendLogEnd(to node: NodeID, via channel: Channel = .stream, emit: (LockEffect) -> Void) {
         guard log.engine.mayCampaign, !isSuspended else { return }
         send(.logEnd(log.engine.logEnd), to: node, via: channel, emit: emit)

@@ -1,14 +1,14 @@
 import Model
 
-/// Indexes unclaimed tasks by submission dot, so that collecting a few need not scan all entries.
+/// Indexes unclaimed tasks by birth dot, so that collection need not scan all entries.
 ///
-/// It is derived from the entries, so it always compares equal and is never encoded.
+/// As derived state, it is ignored in comparisons and never encoded.
 struct BirthIndex: Hashable, Sendable {
     private var tasks: [BirthDot: TaskID] = [:]
-    /// Whether no two tasks have ever shared a submission dot.
+    /// Whether every indexed task has had a unique birth dot.
     ///
-    /// Only faulty nodes share one. The index then depends on insertion order, and using it would
-    /// make replicas diverge.
+    /// Only a faulty node reuses a dot. The index then depends on insertion order, and using it
+    /// would make replicas diverge.
     private var isExact = true
 
     /// Changes or removes the birth dot under which an unclaimed task is indexed.

@@ -2,7 +2,7 @@ import Model
 
 /// A set of birth dots (task submissions), stored as merged intervals per origin.
 struct BirthIntervals: Hashable, Sendable {
-    /// Closed intervals, sorted, with a gap between each two.
+    /// Each origin's intervals: sorted, and never touching.
     private var intervals: [BootID: [ClosedRange<UInt64>]] = [:]
     private(set) var count = 0
 
@@ -15,7 +15,7 @@ struct BirthIntervals: Hashable, Sendable {
         return index < ranges.count && ranges[index].contains(dot.sequence)
     }
 
-    /// The first dot from this one on, with the same origin, that is not in the set.
+    /// The first dot at or after `dot`, with the same origin, that is not in the set.
     func firstMissing(from dot: BirthDot) -> BirthDot {
         guard contains(dot), let ranges = intervals[dot.origin] else { return dot }
         let last = ranges[BirthIntervals.firstEnding(atOrAfter: dot.sequence, in: ranges)]
@@ -101,7 +101,7 @@ extension BirthIntervals: WireCodable {
                 guard lower <= upper else { throw .malformed }
                 return lower...upper
             }
-            // Canonical: at least one, sorted, and a gap between each two.
+            // // The ranges must be nonempty, sorted, and never touching.
             guard !ranges.isEmpty else { throw .notCanonical }
             for (left, right) in zip(ranges, ranges.dropFirst()) {
                 guard left.upperBound < .max, left.upperBound + 1 < right.lowerBound else {

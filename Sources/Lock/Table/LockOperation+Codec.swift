@@ -50,8 +50,7 @@ extension LockOperation: WireCodable {
         }
     }
 
-    /// The most claims that a session keeps when it is opened; with the other operations of its
-    /// request they fit one log entry.
+    /// The most claims that `openSession` may keep, so that its request fits one log entry.
     static let keptMax = 4_096
     /// The most birth dots in one operation.
     static let dotsMax = 1_024

@@ -1,9 +1,9 @@
 import Model
 
-/// An operation on the lock table; a log entry holds one request of several.
+/// An operation on the lock table; each log entry holds a batch of them.
 enum LockOperation: Hashable, Sendable {
-    /// Open a session that replaces `after`, the node's last one, live or not. Of the claims made
-    /// on the same machine, those in `keeping` move over and the rest are released.
+    /// Open a session that replaces the node's last one, `after`, even if that is live. Claims made
+    /// on the same machine are released, except those in `keeping`.
     case openSession(
         SessionID, keeping: [ContainerID], after: SessionID?, on: MachineID = .unknown)
     /// End a session whose lease was not renewed.
@@ -21,7 +21,7 @@ enum LockOperation: Hashable, Sendable {
     case drop(ContainerID, after: SessionID)
     /// Remove the entries of collected tasks.
     case collect([BirthDot])
-    /// Set the length of leases; longer ones that were granted before are respected.
+    /// Set the length of new leases; longer ones already granted stay valid.
     case setLeaseLength(Duration)
     /// Record that no lease longer than the current length is still valid.
     case settleLeaseLength
@@ -38,7 +38,7 @@ enum LockResult: Hashable, Sendable {
     /// The session is open and keeps these claims; `elsewhere` counts the claims that wait for
     /// another machine with this node's identity.
     case opened(kept: [ContainerID], leaseLength: Duration, elsewhere: UInt32 = 0)
-    /// The request named the wrong previous session; the value is the right one, if any.
+    /// The request named the wrong previous session; carries the right one, if any.
     case succeeds(SessionID?)
     /// Claimed, for the attempt with this count.
     case granted(FencingToken, AttemptCount)
@@ -80,7 +80,7 @@ struct LockEntryPayload: Hashable, Sendable {
     /// The lock clock in nanoseconds; it rises from entry to entry, across leaders.
     var stamp: UInt64
     var request: LockRequest
-    /// The most time left in the client's current lease, in nanoseconds; the backoff for claims
-    /// that a new session does not keep.
+    /// An upper bound on the client's remaining lease, in nanoseconds; claims that its new session
+    /// does not keep back off for this long.
     var leaseRemaining: UInt64 = 0
 }

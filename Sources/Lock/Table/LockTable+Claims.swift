@@ -27,8 +27,8 @@ extension LockTable {
             if mutation.isOn(.repeatsToken) {
                 granted = lastToken
             } else if granted <= lastToken {
-                // This log entry already granted and released the task; a retry gets a larger
-                // token.
+                // // This log entry has already granted and released the task, so its token is
+                // used. Make the node retry in a later entry.
                 return .backingOff(.zero)
             }
             count = next
@@ -92,7 +92,7 @@ extension LockTable {
         case .open(_, let birth, _, _):
             put(.closed(outcome, nil, birth: birth), for: task)
         case nil:
-            // The task may be so old that only its birth dot is kept.
+            // // A task without an entry may already have been collected.
             if isCollected(task, birth) { return .collected }
             guard !isFull else { return .backingOff(LockTable.fullTableBackoff) }
             put(.closed(outcome, nil, birth: birth), for: task)

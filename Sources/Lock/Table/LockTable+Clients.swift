@@ -4,8 +4,8 @@ import Model
 extension LockTable {
     /// A node's last request and its results, kept to answer repeats.
     struct Client: Hashable, Sendable {
-        /// The last request and results of an earlier process instance, which may still run if a
-        /// duplicate displaced it for a while.
+        /// The last request of an earlier daemon process, which may still be running if the newer
+        /// one is a duplicate.
         struct Instance: Hashable, Sendable {
             var boot: BootID
             var sequence: UInt64
@@ -79,7 +79,7 @@ extension LockTable {
 
     /// The most nodes remembered; beyond it, the oldest without session or claim is dropped.
     ///
-    /// That is safe: a late request from it fails without a session, claim or last session ID.
+    /// Its delayed requests then fail safely, since they name an unknown session or claim.
     static let clientsMax = 4_096
 
     private mutating func dropOldestClient() {

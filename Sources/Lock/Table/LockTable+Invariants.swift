@@ -1,10 +1,9 @@
 import Model
 
 extension LockTable {
-    /// Checks how an operation changes a task's entry.
+    /// Checks the invariants of a change to a task's entry.
     ///
-    /// The rules hold for any operations on any table, so neither a peer's request nor a snapshot can
-    /// break them.
+    /// They hold for any operation on any table, so no peer's request or snapshot can break them.
     func checkChange(of task: TaskID, from last: Entry?, to next: Entry?) {
         func check(_ holds: Bool, _ rule: StaticString) {
             invariant(

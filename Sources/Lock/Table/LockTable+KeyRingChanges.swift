@@ -94,8 +94,7 @@ extension LockTable {
         return .done
     }
 
-    /// Frees the claims that wait for an evicted node, once its lease and those of any lost
-    /// generation have ended.
+    /// Frees an evicted node's waiting claims, once it has no session and no recovery is under way.
     mutating func freeIfEvicted(_ node: NodeID, notice: (Notice) -> Void) {
         guard ringChanges.evicted.contains(node), !isRecovering,
             !sessions.values.contains(where: { $0.node == node })

@@ -2,13 +2,14 @@ import Model
 
 /// Opens and expires sessions, and forgets nodes at an operator's request.
 extension LockTable {
-    /// Opens a session in place of the node's last one, which must be named so that a delayed
-    /// request, perhaps from an earlier process, cannot displace a later session.
+    /// Opens a session in place of the node's last one.
     ///
-    /// Claims not in `kept` are released, with a backoff until the old lease ends: if the disk was
-    /// copied, a duplicate holds that lease. Claims made on another machine never move, since that
-    /// machine may run them: waiting claims keep waiting for it, and the others stay with their old
-    /// session until it expires.
+    /// The request must name that session, so that a delayed request cannot displace a later one.
+    ///
+    /// Claims not in `kept` are released, with a backoff until the old lease ends, since a node on
+    /// a copy of the disk may hold that lease. Claims made on another machine are not transferred,
+    /// since their tasks may still run there. Such claims keep waiting for that machine, or stay
+    /// with their old session until it expires.
     mutating func open(
         _ opening: Session, _ session: SessionID, keeping kept: [ContainerID],
         after last: SessionID?, leaseRemaining: UInt64, notice: (Notice) -> Void
@@ -77,7 +78,7 @@ extension LockTable {
         }
     }
 
-    /// Removes a task from `waiting`; drops empty sets, to match a decoded table.
+    /// Removes a task from `waiting`, leaving no empty set, since a decoded table has none.
     mutating func endWait(of task: TaskID, for node: NodeID) {
         waiting[node]?.remove(task)
         if waiting[node]?.isEmpty == true { waiting[node] = nil }
@@ -112,13 +113,13 @@ extension LockTable {
             }
         }
         notice(.expired(expired.node, session, void))
-        // Also free claims that an earlier session left waiting on another machine.
+        // // If the node is evicted, also free the claims that its earlier sessions left waiting.
         freeIfEvicted(expired.node, notice: notice)
         return .done
     }
 
     mutating func forget(_ node: NodeID, notice: (Notice) -> Void) -> LockResult {
-        // While a lost generation's leases may be valid, any node may be alive.
+        // // During recovery, any node may still have a lease from the lost generation.
         guard !isRecovering else { return .alive }
         let living = sessions.filter { $0.value.node == node }.keys.sorted()
         guard living.isEmpty || mutation.isOn(.forgetsLiving) else { return .alive }

@@ -33,7 +33,7 @@ struct LockTable: Hashable, Sendable {
         var machine: MachineID
     }
 
-    /// A live session, or a replaced one of another machine that holds its claims until it expires.
+    /// A live session, or a replaced one that still holds another machine's claims.
     struct Session: Hashable, Sendable {
         var node: NodeID
         var machine: MachineID
@@ -51,17 +51,18 @@ struct LockTable: Hashable, Sendable {
     var generation: UInt32 = 1
     /// Whether grants are suspended because a lost generation may have unknown claims.
     var isRecovering = false
-    /// The lock's own clock, in nanoseconds; moved by the stamps of entries.
+    /// The lock clock in nanoseconds: the latest entry's stamp.
     var clock: UInt64 = 0
-    /// The lease length; zero, and no session can open, until a log entry sets it, because a
-    /// voter's local configuration must not enter replicated state.
+    /// The lease length; while it is zero, no session can open.
+    ///
+    /// Only a log entry sets it, since local configuration must not affect replicated state.
     var leaseLength: Duration
-    /// The longest lease that a holder may still trust, whichever leader granted it.
+    /// The length of the longest lease that may still be valid, from any leader.
     var longestLease: Duration
     private(set) var entries: [TaskID: Entry] = [:]
     private var births = BirthIndex()
     var sessions: [SessionID: Session] = [:]
-    /// The session that each node opened last, alive or not: the next one must name it.
+    /// Each node's latest session, even if expired; its next `openSession` must name it.
     var lastSessions: [NodeID: SessionID] = [:]
     /// Claims of expired sessions that wait for their node, by node.
     var waiting: [NodeID: Set<TaskID>] = [:]
@@ -85,17 +86,16 @@ struct LockTable: Hashable, Sendable {
         longestLease = leaseLength
     }
 
-    /// Three quarters of the snapshot limit, since existing entries may still grow.
+    /// The size limit for entries: 3/4 of the snapshot limit, since they may still grow.
     static let entriesSizeBytesMax = 48 << 20
     /// The limit for the whole table: seven eighths of the snapshot limit.
     static let sizeBytesMax = 56 << 20
     /// The backoff for a new task while the table is full.
     static let fullTableBackoff: Duration = .seconds(30)
 
-    /// Applies a committed entry; a repetition gives the first answer again.
+    /// Applies a committed entry; a repeated request gets its original results.
     ///
-    /// - Returns: The answers in the order of the operations; `nil` for a request that is older
-    ///   than one which was applied already.
+    /// - Returns: One result per operation; `nil` if a newer request was already applied.
     mutating func apply(
         _ payload: LockEntryPayload, index: UInt64, notice: (Notice) -> Void
     ) -> [LockResult]? {

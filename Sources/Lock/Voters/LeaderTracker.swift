@@ -14,7 +14,7 @@ struct LeaderTracker: Sendable {
     private var announcedVoters: [NodeID] = []
     /// The leader according to replies and redirects.
     private var hint: NodeID?
-    /// A node with an open stream, to ask once if no leader is known.
+    /// An already connected node, which is asked first if no leader is known.
     private var firstContact: NodeID?
     /// Whether the election timeout has passed, even if this node may not campaign.
     private var isLeaderSilent = false
@@ -23,7 +23,7 @@ struct LeaderTracker: Sendable {
 
     // MARK: Events
 
-    /// Notes whether the leader is overdue, even on a node that may not campaign.
+    /// Records whether the leader has timed out, even on a node that may not campaign.
     mutating func checkLeader(of engine: RaftEngine, at now: Instant) {
         isLeaderSilent = engine.role != .leader && engine.nextDeadline.map { $0 <= now } ?? false
     }
@@ -31,19 +31,19 @@ struct LeaderTracker: Sendable {
     /// Records a sign that `node` leads.
     mutating func assumeLeader(_ node: NodeID) { hint = node }
 
-    /// Drops the leader hint after a timeout: that node may be gone or know no leader.
+    /// Drops the leader hint after a timeout, since the hinted node may be down or not lead.
     mutating func forgetLeader() { hint = nil }
 
     /// Sets the node to ask first while no leader is known.
     mutating func setFirstContact(_ node: NodeID?) { firstContact = node }
 
-    /// The engine has learned of a leader, which therefore replicates to this node.
+    /// Records the engine's new leader, which will keep this node's log up to date.
     mutating func engineFollows(_ leader: NodeID) {
         hint = leader
         isLogOutdated = false
     }
 
-    /// The log has received a change of members.
+    /// Records that the log's member list has changed.
     mutating func logMembersChanged() { isLogOutdated = false }
 
     /// Drops the hint if it names a member that is dead or has left.
@@ -65,7 +65,7 @@ struct LeaderTracker: Sendable {
     mutating func leaderReported(_ voters: [NodeID], leader: NodeID, engine: RaftEngine) {
         hint = leader
         reportedVoters = voters
-        // A learner's log always counts as outdated: it would not notice a silent leader.
+        // // A learner cannot detect a silent leader, so its log always counts as outdated.
         isLogOutdated = !engine.members.isVoter(id) || engine.leader != leader || isLeaderSilent
     }
 
@@ -84,10 +84,10 @@ struct LeaderTracker: Sendable {
         emit(.votersChanged(voters))
     }
 
-    /// Picks a node that may know the leader, for when this node knows none.
+    /// Picks a node to ask who the leader is.
     ///
-    /// It prefers the voters and `laterLeaders`: a random one that was not `asked` yet, and then each
-    /// in turn. If none of them is reachable, it picks any member.
+    /// It tries the reachable voters and `laterLeaders`, first at random among those not yet
+    /// `asked`, then in turn. If there are none, it picks any member.
     mutating func pickContact(
         laterLeaders: [NodeID], asked: [NodeID], view: QuorumView,
         using random: inout SeededGenerator
@@ -108,7 +108,7 @@ struct LeaderTracker: Sendable {
         isLogOutdated && !reportedVoters.isEmpty ? reportedVoters : loggedVoters(members)
     }
 
-    /// The voters by this node's log, or by a leader's report if the log does not name this node.
+    /// The voters in this node's log, or the reported ones if the log omits this node.
     func loggedVoters(_ members: RaftMembers) -> [NodeID] {
         reportedVoters.isEmpty || members.everyone.contains(id) ? members.voters : reportedVoters
     }

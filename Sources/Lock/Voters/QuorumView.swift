@@ -1,10 +1,10 @@
 import Model
 import Raft
 
-/// A read-only snapshot of what this node knows about voters and leader, for components to decide on.
+/// A read-only snapshot of what this node knows about the voters and the leader.
 ///
-/// It holds neither the log nor the table, so it never causes a copy of them. Make a new one for each
-/// call, because any step of the engine can make it stale.
+/// It omits the log and the table to avoid copying them. Make a new one for each call, because any
+/// step of the engine can make it stale.
 struct QuorumView {
     /// How far an unknown sender's term may be ahead.
     ///
@@ -59,7 +59,7 @@ struct QuorumView {
 
     /// Whether `node` votes according to this node's log or to a leader's report.
     ///
-    /// A node that lost its vote may never have been told, so its log still names the old voters.
+    /// The log alone may be stale: a removed voter may never receive its removal.
     func isKnownVoter(_ node: NodeID) -> Bool {
         tracker.loggedVoters(logMembers).contains(node) || tracker.reportedVoters.contains(node)
     }
@@ -72,11 +72,11 @@ struct QuorumView {
 
     /// Whether a Raft message from `sender` is trusted.
     ///
-    /// Normally only voters and learners are. A node without a leader must also accept unknown
-    /// senders, which may be newer voters than its log shows. They must not push it to the maximum
-    /// term, in which no leader can ever be elected.
+    /// Normally only voters and learners are. A node without a leader also trusts unknown senders,
+    /// which may be new voters. Their term is bounded, since the maximum term would end all
+    /// elections.
     func trusts(_ sender: NodeID, term: UInt64, engine: RaftEngine, isPolling: Bool) -> Bool {
-        // Voters of a lost generation are unknown in the next one, so this mutant must trust them.
+        // // This mutation accepts messages from old generations, whose voters are unknown here.
         if mutation.isOn(.heedsOldGenerations) { return true }
         return engine.names(sender) || tracker.reportedVoters.contains(sender) || leader == sender
             || !knowsAllVoters(isPolling: isPolling) && term <= engine.term + Self.termStepMax
@@ -86,8 +86,8 @@ struct QuorumView {
     private func knowsAllVoters(isPolling: Bool) -> Bool {
         if isLeader { return true }
         guard isVoter else { return hasSession && hasReportedVoters }
-        // A voter needs a leader for this: without one, it may have to elect an unknown node.
-        // During the startup poll it waits for the other voters first, if there are any.
+        // // A voter without a leader may have to elect an unknown node. But during the startup
+        // poll it first waits for the voters that it knows.
         return hearsLeader || isPolling && !knowsNoOtherVoter
     }
 }

@@ -14,7 +14,7 @@ package enum VoterChoice {
         var leaving: Set<NodeID> = []
         /// The members that look alive but have long been silent in Raft.
         var unheard: Set<NodeID> = []
-        /// The voters in force.
+        /// The current voters.
         var voters: [NodeID]
         /// The leader, which stays a voter if it can.
         var leader: NodeID
@@ -24,7 +24,7 @@ package enum VoterChoice {
         var now: Instant
     }
 
-    /// The cluster size at which five voters are chosen; they stay while five members remain.
+    /// The cluster size at which voters grow to five; they shrink only below five members.
     static let membersForFive = 7
 
     /// The number of voters for a cluster that has grown to this size.
@@ -39,7 +39,7 @@ package enum VoterChoice {
         let staying = situation.members.filter {
             $0.state != .left && !situation.leaving.contains($0.id)
         }
-        // A voter that membership does not know (yet) counts as dead, not as having left.
+        // // Treat a voter missing from the member list as dead; gossip may not have named it yet.
         let silent = situation.voters.filter { voter in
             guard !situation.leaving.contains(voter) else { return false }
             guard let member = known[voter] else { return true }
@@ -62,10 +62,10 @@ package enum VoterChoice {
                 ? member.isInReach : member.state == .alive
         }
         fill(&seats, from: candidates, target: target, situation)
-        // A silent voter with no replacement stays, so that its return restores the majority.
+        // // If replacements are lacking, keep silent voters, since they may return.
         let missing = max(target - seats.chosen.count, 0)
         seats.chosen += silent.filter { !seats.chosen.contains($0) }.prefix(missing)
-        // An even count tolerates no more failures than one fewer, and stalls more often.
+        // // Drop one voter from an even count: it adds no fault tolerance, only more stalls.
         if seats.chosen.count.isMultiple(of: 2), seats.chosen.count > 0 {
             seats.chosen = Array(seats.byWorth(situation).prefix(seats.chosen.count - 1))
         }
@@ -145,7 +145,7 @@ package enum VoterChoice {
             }
         }
 
-        /// The sort key: the leader, then voters, then others; ties by time in state, then by ID.
+        /// The sort key: the leader, voters, then others; within each, longest in its state first.
         private func rank(_ node: NodeID, _ situation: Situation) -> (Int, Int64, NodeID) {
             if node == situation.leader { return (0, 0, node) }
             let since = members[node]?.since.nanoseconds ?? .max

@@ -14,19 +14,19 @@ struct VoterDeparture: Sendable {
 
     private enum State: Sendable {
         case staying
-        /// Counts the attempts to transfer leadership.
+        /// The node is leaving, and has tried to transfer leadership this many times.
         case leaving(transfers: Int)
         case left
     }
 
-    /// How often a leader tries to transfer leadership before it removes itself as the leader.
+    /// How many leadership transfers a leader tries before it removes itself from the voters.
     private static let transfersMax = 3
 
     private let retryInterval: Duration
     private var state = State.staying
     /// When `advance` should be called again.
     private(set) var due: Instant?
-    /// The node last asked for the removal; its redirect is trusted.
+    /// The node that was last asked to remove this voter; its redirect is trusted.
     private(set) var contact: NodeID?
 
     init(retryInterval: Duration) { self.retryInterval = retryInterval }
@@ -37,9 +37,9 @@ struct VoterDeparture: Sendable {
         if case .staying = state { state = .leaving(transfers: 0) }
     }
 
-    /// Finishes if the vote is gone or no peer could take it.
+    /// Returns the departure's next step.
     ///
-    /// Otherwise returns the next step.
+    /// It finishes once this node no longer votes, or if no peer is reachable.
     mutating func advance(
         view: QuorumView, areMembersCommitted: Bool, at now: Instant, emit: (LockEffect) -> Void
     ) -> Action {

@@ -8,7 +8,7 @@ package struct DrainReport: Hashable, Sendable {
         case tasks = 1
         /// Tasks' outputs are being stored, or the lock has not confirmed their ends.
         case results
-        /// The node has no lease, so it can't know that the lock has all its results.
+        /// The node has no lease, so it cannot confirm that the lock has all its results.
         case quorum
         /// Other nodes are copying the node's files.
         case files
@@ -41,13 +41,13 @@ package struct DrainReport: Hashable, Sendable {
     package var timeLeft: Duration?
     /// How many tasks run on the node.
     package var runningCount = 0
-    /// Up to `unmovableMax` tasks that outlast the deadline: not restartable, or `unsaved`.
+    /// Up to `unmovableMax` tasks that run past the deadline, being `unsaved` or not restartable.
     package var unmovable: [TaskID] = []
     /// The `unmovable` tasks whose checkpoint would be lost.
     package var unsaved: [Unsaved] = []
-    /// Whether checkpointing the `unsaved` tasks timed out; a task still moves once it succeeds.
+    /// Whether checkpointing the `unsaved` tasks timed out; each still moves if it later succeeds.
     package var isStalled = false
-    /// How many stored inputs, outputs and logs no other node has taken.
+    /// How many stored inputs, outputs and logs have no copy on another node.
     package var uncopiedCount = 0
 
     /// Makes a report.

@@ -9,13 +9,13 @@ package struct NameList: CustomStringConvertible {
         self.shownMax = shownMax
     }
 
-    /// "a, b", or "a, b and 7 more".
+    /// The names, as "a, b" or "a, b and 7 more".
     package var description: String {
         let shown = names.prefix(shownMax).joined(separator: ", ")
         return names.count > shownMax ? "\(shown) and \(names.count - shownMax) more" : shown
     }
 
-    /// "node a", or "nodes a, b".
+    /// The names with a noun: "node a" or "nodes a, b".
     package var nodes: String { "\(names.count == 1 ? "node" : "nodes") \(self)" }
 }
 

@@ -23,8 +23,7 @@ package enum NodeReply: Sendable {
     case canceled([TaskID])
     /// The request is done or in progress.
     case accepted
-    /// An excerpt of a log, and the attempt that it belongs to (`nil`: the task has not run yet;
-    /// ask again from the same cursor).
+    /// A log excerpt and its attempt, `nil` if the task has not run (retry from the same cursor).
     case log(LogChunk, attempt: FencingToken?)
     /// What a running task uses at this moment.
     case usage(UsageSample)

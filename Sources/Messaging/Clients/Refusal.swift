@@ -10,7 +10,7 @@ package struct Refusal: Error, Hashable, Sendable {
         case notFound
         /// The target's current state forbids the request.
         case conflict
-        /// A conflict: the task takes no input, or takes none any more.
+        /// The task has no standard input, or it is closed.
         case noInput
         /// A queue or table is at its bound; try again later.
         case overloaded
@@ -28,7 +28,7 @@ package struct Refusal: Error, Hashable, Sendable {
 
     /// The kind of refusal.
     package var code: Code
-    /// The human-readable subject, operation, cause and remedy.
+    /// A message for users: what failed, why, and what to do.
     package var message: String
 
     /// Makes a refusal.
@@ -57,7 +57,7 @@ package struct Refusal: Error, Hashable, Sendable {
         Refusal(.notFound, "there is no task \(task) on this node")
     }
 
-    /// The disk refused the request's rows.
+    /// Writing the request to disk failed.
     package static func writeFailed(_ cause: String) -> Refusal {
         Refusal(.storage, "the disk refused the write (\(cause)); check the data directory")
     }

@@ -8,17 +8,17 @@ package struct WaitReason: Hashable, Sendable {
     package enum Kind: String, Sendable, CaseIterable {
         /// Most of the lock's voters are unreachable, or do not answer.
         case noQuorum = "no_quorum"
-        /// A forced quorum waits for the leases of the lost one.
+        /// A forced quorum waits for the old leases to expire.
         case recovery
         /// The lease under which the task last ran has not expired.
         case lease
         /// The task waits indefinitely for its unreachable node.
         case absentNode = "absent_node"
-        /// The task is frozen until its node has a lease again, or its patience is over.
+        /// The task is frozen until its node regains a lease, or the cluster stops waiting.
         case paused
         /// No reachable node can run the task, however much room it has.
         case noEligibleNode = "no_eligible_node"
-        /// Only nodes that do not advertise what they allow might run the task.
+        /// The only possible nodes do not advertise whether they can run the task.
         case unknownEligibility = "unknown_eligibility"
         /// Only drained nodes could run the task.
         case drained
@@ -42,7 +42,7 @@ package struct WaitReason: Hashable, Sendable {
         case backoff
         /// The array is at its limit of parallel members.
         case arrayLimit = "array_limit"
-        /// The submitter's running tasks leave too little of one of its limits.
+        /// With its submitter's running tasks, the task would exceed a limit.
         case userLimit = "user_limit"
         /// The task by itself exceeds a limit of its submitter.
         case userLimitTooLow = "user_limit_too_low"
@@ -69,7 +69,7 @@ package struct WaitReason: Hashable, Sendable {
         self.timeLeft = timeLeft
     }
 
-    /// Joins waits that must all end, under the kind of the last one; `nil` if there is none.
+    /// Combines several waits, using the last one's kind; `nil` if all are `nil`.
     package init?(allOf waits: [WaitReason?]) {
         let waits = waits.compactMap { $0 }
         guard let last = waits.last else { return nil }

@@ -4,15 +4,15 @@ package import Model
 package enum Firewall: String, Sendable {
     case ufw, firewalld, nftables, iptables
 
-    /// Where ranks listen: MPI, NCCL and Gloo each choose their own ports.
+    /// The ports that ranks may use; MPI, NCCL and Gloo choose their own.
     package static let rankPorts: ClosedRange<UInt16> = 1_024...65_535
     /// How many networks a command names.
     private static let networksMax = 16
 
     /// Instructions for opening closed ports, on a host whose firewall may be unknown.
     ///
-    /// The node's `port` opens to all, since it authenticates its peers. Ranks do not, so their
-    /// ports open only to the networks of the `rankPeers`.
+    /// `port` is opened to everyone, since the node authenticates its peers. Ranks do not, so their
+    /// ports are opened only to the networks of `rankPeers`.
     package static func remedy(
         _ firewall: Firewall?, on host: String, port: UInt16?, rankPeers: [PeerAddress]
     ) -> String {

@@ -14,7 +14,7 @@ extension Membership {
         members.filter { $0.id != id && $0.state.isInReach }.map(\.id)
     }
 
-    /// Whether there is no other member, not even a dead one: the cluster ends with this node.
+    /// Whether this node is the only member, counting dead ones.
     package var isLastMember: Bool {
         members.allSatisfy { $0.id == id || $0.state == .left || $0.state == .evicted }
     }

@@ -1,9 +1,9 @@
 package import Gossip
 
-/// A problem with one node that only that node can detect.
+/// A problem that only the affected node can detect.
 ///
-/// Each node advertises its own, so that all nodes report the same. The raw value is the bit in
-/// `NodeReport.troubles`.
+/// Each node advertises its problems, so that all nodes can report them. The raw value is the bit
+/// in `NodeReport.troubles`.
 package enum NodeTrouble: UInt16, CaseIterable, Sendable {
     case noLease = 0
     case lockStalled = 1
@@ -32,12 +32,12 @@ package enum NodeTrouble: UInt16, CaseIterable, Sendable {
     /// The trouble's bit in `NodeReport.troubles`.
     package var bit: UInt16 { 1 << rawValue }
 
-    /// Whether the node starts no task of the usual size.
+    /// Whether the trouble keeps the node from starting a task of the usual size.
     package var stopsWork: Bool {
         ![.runtimeUnproven, .blobStoreFull, .voteLost, .duplicateKey, .resultsAtRisk].contains(self)
     }
 
-    /// Whether the node cannot help the lock commit, although it may answer as a voter.
+    /// Whether the trouble makes the node useless as a voter, even if it still replies.
     package var voidsVote: Bool { [.diskFailing, .diskHanging, .voteLost].contains(self) }
 
     /// Whether the trouble only reduces capacity, so that a smaller task may still fit.

@@ -1,6 +1,6 @@
 package import Model
 
-/// A message between nodes above the membership layer: the payload of a verified packet.
+/// A message between nodes, carried as the payload of a verified membership packet.
 package enum PeerMessage {
     /// For the task table.
     case table(ArraySlice<UInt8>)
@@ -22,7 +22,7 @@ package enum PeerMessage {
     case usageAnswer(MeasureID, UsageSample?)
     /// A `UseMessage`; only for peers with `FeatureLevel.schedules`.
     case nodeUse(ArraySlice<UInt8>)
-    /// Runs a command of exec or attach session `number` on a container.
+    /// Sends a command to a container's exec or attach session `number`.
     case execQuery(ExecQueryID, ContainerID, number: UInt64, ExecSessionCommand)
     /// The result of an `execQuery`.
     case execAnswer(ExecQueryID, ExecSessionReply)
@@ -30,7 +30,7 @@ package enum PeerMessage {
     case signal(MeasureID, ContainerID, Int32)
     /// Whether the signalled container existed.
     case signalAnswer(MeasureID, Bool)
-    /// The lock expired a session of the named node: its claims up to the token are void.
+    /// The lock expired the node's session, so its claims up to this token are void.
     case gone(NodeID, FencingToken)
     /// An operator declared the node gone for good: its claims up to the token are freed, even
     /// waiting ones.
@@ -78,7 +78,7 @@ package enum PeerMessage {
         case copyQuery = 9
         case usageQuery = 20
         case usageAnswer = 21
-        // 5 is retired: it was a signal without a reply.
+        // // Kind 5 is retired: it was a signal without a reply.
         case signal = 22
         case signalAnswer = 23
         case forgotten = 24
@@ -96,7 +96,7 @@ package enum PeerMessage {
     /// The longest wait that a peer may ask for.
     package static let waitMax: Duration = .seconds(30)
 
-    /// Payloads of a kind that no version uses, bare and wrapped, for simulations of upgrades.
+    /// Payloads of an unknown kind, alone and inside table and lock messages, to simulate upgrades.
     package static func fromFutureVersion(_ fields: [UInt8]) -> [[UInt8]] {
         let content = [250] + fields
         return [content, wrap(.table, content), wrap(.lock, content)]

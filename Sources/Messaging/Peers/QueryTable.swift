@@ -13,7 +13,7 @@ package typealias ExecQueryID = Serial<ExecSessionReply>
 package struct QueryCounter: Sendable {
     private var last: UInt64
 
-    /// Starts at a random number, so that an answer to an earlier process matches no query.
+    /// Starts at a random number, so that late replies to an earlier process match no query.
     package init(using random: inout SeededGenerator) {
         last = random.next() >> 16
     }
@@ -25,11 +25,10 @@ package struct QueryCounter: Sendable {
     }
 }
 
-/// The queries of one kind that wait for an answer: log reads, stats and signals, or exec commands.
+/// The pending queries of one kind: log reads, stats and signals, or exec commands.
 ///
-/// Only the node that runs a container can answer a query about it. The client's node keeps a
-/// `client` entry. If the container is elsewhere it forwards the query, and the other node keeps a
-/// `peer` entry while its runner works on it.
+/// The client's node keeps a `client` entry. If the container runs on another node, the query is
+/// forwarded there, and that node keeps a `peer` entry until its runner answers.
 package struct QueryTable<Answer, Query: Sendable>: Sendable {
     /// The identifier under which a query and its answer travel.
     package typealias ID = Serial<Answer>
@@ -53,7 +52,7 @@ package struct QueryTable<Answer, Query: Sendable>: Sendable {
     /// How many queries wait.
     package var count: Int { askers.count }
 
-    /// Whether new queries must be turned away.
+    /// Whether new queries must be refused.
     package var isFull: Bool { askers.count >= countMax }
 
     /// Registers a query under a new ID.
@@ -75,7 +74,7 @@ package struct QueryTable<Answer, Query: Sendable>: Sendable {
     @discardableResult
     package mutating func remove(_ id: ID) -> Asker? { askers.removeValue(forKey: id) }
 
-    /// Ends a client's query if it meets a condition, such as that the right peer has answered.
+    /// Removes and returns a client's query if `isMatch` holds, as when the right peer answered.
     package mutating func removeClientQuery(_ id: ID, where isMatch: (Query) -> Bool) -> Query? {
         guard let query = clientQuery(id), isMatch(query) else { return nil }
         askers[id] = nil

@@ -38,9 +38,9 @@ package enum RegisterGossip {
     /// How many rows travel in one message.
     package static let rowsMax = 256
 
-    /// FNV-1a over a row's canonical bytes, then SplitMix64's finaliser.
+    /// Hashes a row's canonical bytes with FNV-1a, then SplitMix64's finaliser.
     ///
-    /// A map's fingerprint is the exclusive or of these.
+    /// A map's fingerprint is the XOR of its rows' hashes.
     package static func hash(_ bytes: [UInt8]) -> UInt64 {
         var generator = SeededGenerator(seed: bytes.fnv1a())
         return generator.next()
@@ -49,8 +49,8 @@ package enum RegisterGossip {
 
 /// Stores a map of registers on disk and replicates it to all nodes.
 ///
-/// A change is pushed, and spreads as a rumour. Peers whose fingerprints differ exchange the whole
-/// map. An empty map sends nothing. The owner encodes the messages.
+/// Changes spread by gossip. Peers whose fingerprints differ exchange the whole map. An empty map
+/// sends nothing. The caller encodes the messages.
 package struct RegisterReplica<Map: RegisterMap>: Sendable {
     /// An action for the replica's owner to perform.
     package enum Output {
@@ -64,9 +64,9 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
     private let node: NodeID
     /// The registers that this node knows.
     package private(set) var map: Map
-    /// The members in reach that keep the map too.
+    /// The reachable members that also keep the map.
     package private(set) var peers: [NodeID] = []
-    /// When `offerIfDue` has something to do.
+    /// When the fingerprint is next sent.
     package private(set) var nextOffer: Instant?
     private var lastSent: [NodeID: Instant] = [:]
     private var lastTicket: UInt64 = 0
@@ -84,7 +84,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
 
     // MARK: Changes
 
-    /// Applies a client's change; `persisted` returns `request` when the write ends.
+    /// Applies a client's change; `persisted` later returns `request`, so that it can be answered.
     package mutating func write(
         _ rows: [Map.Row], for request: RequestID, using random: inout SeededGenerator
     ) -> [Output] {

@@ -4,7 +4,7 @@ package indirect enum ArrayRole: Hashable, Sendable {
     case array(ArraySpec)
     /// A task that runs some of the members.
     case chunk(ChunkSpec)
-    /// Holds the results of consecutive chunks after their records are gone; it never runs or ends.
+    /// A record that keeps the results of consecutive collected chunks; it never runs or ends.
     case results(array: TaskID, page: Int)
 }
 
@@ -18,7 +18,7 @@ package struct ChunkSpec: Hashable, Sendable {
     package var indices: MemberIndices
     /// The per-member input texts of the whole array, if any.
     package var entries: FileTree?
-    /// How long each member may run, if the chunk has several; the spec's timeout covers them all.
+    /// Each member's timeout, if there are several; the spec's timeout is for the whole chunk.
     package var memberTimeout: Duration?
 
     /// Describes a chunk.
@@ -35,7 +35,7 @@ package struct ChunkSpec: Hashable, Sendable {
 
     /// Whether `magpie-chunk` runs the members and frames their output.
     ///
-    /// A single member is the container's program, and has the log to itself.
+    /// A chunk's only member runs directly as the container's program, with a plain log.
     package var hasSeveralMembers: Bool { indices.count > 1 }
 }
 

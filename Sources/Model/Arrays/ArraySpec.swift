@@ -4,7 +4,7 @@
 package struct ArraySpec: Hashable, Sendable {
     /// The members' indices; not empty.
     package var indices: MemberIndices
-    /// One text for each member, laid out as `ArrayEntries` says; `nil` for an array without entries.
+    /// Each member's input text, in the `ArrayEntries` layout; `nil` if there are none.
     package var entries: FileTree?
     /// How many members a chunk has; the last chunk may have fewer.
     package var chunkSize = 1
@@ -15,9 +15,9 @@ package struct ArraySpec: Hashable, Sendable {
 
     /// The sizes that a chunk may have.
     package static let chunkSizes = 1...1_024
-    /// The range of `parallelMax`; stopping an array costs one close per running chunk.
+    /// The range of `parallelMax`, bounded since a stop must close each running chunk.
     package static let parallelLimits = 1...16_384
-    /// The range of `failuresMax`; each failed chunk keeps its record.
+    /// The range of `failuresMax`, bounded since each failed chunk keeps its record.
     package static let failureLimits = 1...10_000
     /// The most chunks of one array; every node keeps a short result for each.
     package static let chunkCountMax = 2_000_000
@@ -52,7 +52,7 @@ package enum ArrayEntries {
     package static let pageSize = 1_024
     /// The longest entry; Linux passes no argument or variable above 128 KiB to a program.
     package static let sizeBytesMax = 64 << 10
-    /// The argument that a member's entry replaces.
+    /// The placeholder in a command that is replaced by the member's entry.
     package static let placeholder = "{}"
 
     /// The file that holds a member's entry, and the entry's place in it; `nil` for index 0.

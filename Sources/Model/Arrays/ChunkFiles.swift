@@ -6,9 +6,9 @@ package struct OutputPart: Hashable, Sendable {
     package var marks: BlobDigest?
     /// The first member index of the chunk that wrote the tree; `nil` for a task.
     package var firstIndex: UInt32?
-    /// The trees of the chunks that ran this chunk's failed members again.
+    /// The trees of the chunks that retried this chunk's failed members.
     ///
-    /// Their files take the place of this tree's, which a failed member may have left half-written.
+    /// Their files override this tree's, which a failed member may have left half-written.
     package var replacedBy: [BlobDigest]
 
     /// Describes a part.
@@ -41,7 +41,7 @@ package struct ChunkFiles: Sendable {
     /// One part for each chunk; the chunks of an array must come before those of its retry.
     package static func parts(of chunks: [ChunkFiles]) -> [OutputPart] {
         var parts: [OutputPart] = []
-        // The parts in which each member has failed so far.
+        // // For each failed member, the positions in `parts` of the chunks in which it failed.
         var failures: [UInt32: [Int]] = [:]
         for chunk in chunks {
             if !failures.isEmpty {

@@ -7,11 +7,11 @@ package struct ChunkLog: Sendable {
     package enum Event: Hashable, Sendable {
         /// The member has started.
         case started(position: Int, at: WallTime)
-        /// The member wrote these bytes; a reading can be resumed at the entry's `endOffset`.
+        /// The member wrote these bytes; reading can resume at the entry's `endOffset`.
         case output(position: Int, LogEntry)
         /// A gap: this many bytes of the member's output are missing from the log here.
         case missing(position: Int, sizeBytes: UInt64)
-        /// The member's last event; after a gap it may follow events of later members.
+        /// The member has ended; after a gap in the log, this may follow later members' events.
         case ended(position: Int, End)
         /// An error message of the container runtime or of `magpie-chunk`.
         case diagnostic(LogEntry)
@@ -46,7 +46,7 @@ package struct ChunkLog: Sendable {
         package var isSuccess: Bool { exitCode == 0 && cause == .exited }
     }
 
-    /// The ends that were read so far, by position.
+    /// Each member's end, once read, by position.
     package private(set) var ends: [End?]
     /// The most recently started member; `nil` once its end has been read.
     package private(set) var running: Int?
@@ -57,9 +57,9 @@ package struct ChunkLog: Sendable {
     private static let overwrittenMax = 64
 
     private var lines = ChunkLogLines()
-    /// How much of each member's output was reported, as read or as missing.
+    /// How many bytes of each member's output were reported, gaps included.
     private var reportedSizes: [UInt64]
-    /// Members below this position ran before reading began; their output is not "missing".
+    /// The first member whose gaps are reported; earlier ones ran before reading began.
     private var firstExpected: Int?
 
     /// Prepares to read a log.

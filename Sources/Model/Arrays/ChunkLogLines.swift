@@ -1,7 +1,7 @@
-/// Finds the intact lines in what `magpie-chunk` wrote; `Sources/Chunk/frames.c` is the writer.
+/// Extracts the intact lines of a chunk's log, as written by `Sources/Chunk/frames.c`.
 ///
-/// A line is a mark, escaped records, eight hex digits of their FNV-1a hash, and a newline. Neither
-/// mark nor newline occurs inside it, so output cannot imitate a line.
+/// A line is the `mark` byte, escaped records, eight hex digits of their FNV-1a hash, and a
+/// newline. The records contain neither delimiter, so a member's output cannot imitate a line.
 struct ChunkLogLines: Sendable {
     /// The line so far, without its mark; `nil` between lines.
     private var open: [UInt8]?
@@ -13,7 +13,7 @@ struct ChunkLogLines: Sendable {
     static var newline: UInt8 { 0x0A }
     /// The byte that encodes a newline in a member's output.
     static var innerNewline: UInt8 { 0x1F }
-    /// Escapes itself, `mark` or `innerNewline`; the next byte has `escapedBit` set.
+    /// The byte before a literal `escape`, `mark` or `innerNewline`, which gets `escapedBit`.
     static var escape: UInt8 { 0x1D }
     static var escapedBit: UInt8 { 0x40 }
 

@@ -1,14 +1,14 @@
-/// The never-started members of a stopped array that count as individually canceled.
+/// Lists which unstarted members of a stopped array count as canceled rather than stopped.
 ///
-/// The array closes without waiting for them, so a cancel can commit at any time and reach few
-/// nodes. The close therefore lists the cancels that count; any other member counts as stopped.
+/// A member's cancel can race with the array's close and reach only some nodes. The close carries
+/// this list so that all nodes agree.
 package struct FinalCancels: Hashable, Sendable {
-    /// The size limit of `text`; it leaves room in the outcome's reason for any array message.
+    /// The size limit of `text`, which shares the outcome's reason with the array's message.
     package static let sizeBytesMax = 360
 
     /// The first chunk that the array has not reached.
     package let start: Int
-    /// The chunks from `start` on whose cancels count, in rising order.
+    /// The canceled chunks at or after `start`, in rising order.
     package private(set) var chunks: [Range<Int>] = []
     /// The stored form: `start`, then each range's distance from the one before and its length.
     package private(set) var text: String
@@ -45,6 +45,6 @@ package struct FinalCancels: Hashable, Sendable {
     /// Whether this chunk is listed as canceled.
     package func names(_ number: Int) -> Bool { chunks.contains { $0.contains(number) } }
 
-    /// Whether a cancel of this chunk has come too late.
+    /// Whether a cancel of this chunk came too late to be listed.
     package func excludes(_ number: Int) -> Bool { number >= start && !names(number) }
 }

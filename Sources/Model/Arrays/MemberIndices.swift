@@ -34,9 +34,9 @@ package struct MemberIndices: Hashable, Sendable {
     /// Whether a spec can hold the set.
     package var isWithinBounds: Bool { count <= Self.countMax && runs.count <= Self.runsMax }
 
-    /// Adds every `step`-th index of a range that lies above all indices so far.
+    /// Appends every `step`-th index of `range`, which must lie above all existing indices.
     ///
-    /// Equal sets get equal runs, however they were added.
+    /// The encoding depends only on the resulting set.
     package mutating func append(_ range: ClosedRange<UInt32>, step: UInt32 = 1) {
         precondition(step > 0 && runs.last.map { $0.last < range.lowerBound } ?? true)
         var next = UInt64(range.lowerBound)
@@ -116,7 +116,7 @@ extension MemberIndices: CustomStringConvertible {
     package var description: String {
         var ranges: [(first: UInt32, last: UInt32, step: UInt32)] = []
         for run in runs {
-            // Print a run of two with a gap as two indices; the second may begin a range.
+            // // Print `1-5:4` as `1,5`, so that the 5 can start the next range.
             let parts: [(UInt32, UInt32, UInt32)] =
                 run.count == 2 && run.step > 1
                 ? [run.first, run.last].map { ($0, $0, 1) }

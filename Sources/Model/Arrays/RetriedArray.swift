@@ -1,10 +1,10 @@
-/// An ended array being retried; the retry's outputs include its completed members' files.
+/// An ended array that is being retried; the retry inherits its completed members' files.
 package struct RetriedArray: Hashable, Sendable {
     /// The array.
     package var id: TaskID
     /// The array's member count.
     package var memberCount: Int
-    /// How many members are complete; a node that finds fewer lacks some of the array's results.
+    /// How many members completed; a node uses this to detect that it lacks some results.
     package var completeCount: Int
 
     /// The most earlier arrays in one chain of retries.
@@ -19,7 +19,7 @@ package struct RetriedArray: Hashable, Sendable {
 }
 
 extension TaskSpec {
-    /// How many members of the first retried array are neither complete nor in this retry.
+    /// How many members of the original array are incomplete but left out of this retry.
     package var omittedMemberCount: Int {
         guard let first = retried.first, let array else { return 0 }
         let rest = retried.reduce(first.memberCount) { $0 - $1.completeCount }

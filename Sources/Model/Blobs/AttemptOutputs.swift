@@ -1,11 +1,11 @@
 /// What one attempt has left in the blob store.
 ///
-/// It travels in the attempt's `OutcomeReason`: the one field that the attempt's row, the lock and
-/// `recover-lock` all carry, so outputs always go with their outcome.
+/// It is encoded in `OutcomeReason`, so it accompanies the outcome in the attempt's row, the lock
+/// and `recover-lock`.
 package struct AttemptOutputs: Hashable, Sendable {
     /// What was kept of `/work`; `nil` when there was nothing to keep.
     package var files: FileTree?
-    /// Lists the deleted inputs, and the unchanged ones among `files`; `nil` if there are none.
+    /// A tree that lists the deleted inputs, and the unchanged inputs in `files`; `nil` if none.
     package var marks: FileTree?
     /// The attempt's whole log; `nil` when it is empty or could not be stored.
     package var log: FileTree?
@@ -15,7 +15,7 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failedMembers: MemberBitmap?
     /// Whether there may be output that `log` lacks, because it could not be stored.
     package var isLogUnstored = false
-    /// Whether the outputs were copied from the attempt's row, because a cancel's outcome has none.
+    /// Whether the outputs come from the attempt's row, since the cancel's outcome had none.
     package var isFromRow = false
     /// A message listing output files that one chunk member wrote and a later one overwrote.
     package var overwritten: String?

@@ -35,9 +35,9 @@ extension FileTree: WireCodable {
 }
 
 extension BlobDigest {
-    /// The digest with its bits inverted, under which a node asks peers for a damaged copy.
+    /// The bit-inverted digest, with which a node asks peers for a damaged copy of the tree.
     ///
-    /// A node of an earlier release replies that it does not have the tree.
+    /// Older releases reply that they do not have it.
     package var damagedName: BlobDigest { BlobDigest(bytes.map { ~$0 }) ?? self }
 }
 
@@ -47,7 +47,7 @@ package struct StoredTree: Hashable, Sendable {
     package var digest: BlobDigest
     /// The disk space of its blobs, some of which other trees may share.
     package var diskBytes: UInt64
-    /// Changes each time the tree is stored again; see `BlobCommand.drop`.
+    /// Changes each time the tree is stored, so that a stale `BlobCommand.drop` is ignored.
     package var serial: UInt64
 
     /// Describes a stored tree.

@@ -1,4 +1,4 @@
-/// A Python installed by a Linux distribution; other releases of it have other versions.
+/// A Linux distribution's own Python, whose version varies with the OS release.
 package struct SystemPython {
     private let version: Substring
 

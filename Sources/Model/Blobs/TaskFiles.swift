@@ -4,14 +4,13 @@ package struct TaskFiles: Hashable, Sendable {
     package var inputs: FileTree?
     /// Glob patterns, relative to `/work`, of the files to keep; empty for all new and changed ones.
     package var downloads: [String]
-    /// The name in `/work` of a program that was sent only because the command names it.
+    /// The name in `/work` of a local program that was uploaded because the command names it.
     ///
-    /// If the container already has the command, the task runs as if it had no files. Otherwise
-    /// this program runs instead.
+    /// It runs only if the container lacks the command. Otherwise the task runs without files.
     package var fallbackProgram: String?
-    /// Other tasks' outputs, unpacked with the inputs; the later one wins a name conflict.
+    /// Parents' outputs, unpacked with the inputs; a later import wins a name conflict.
     ///
-    /// The node that runs the task finds them from its dependencies. They are never encoded.
+    /// The node that runs the task derives them from its dependencies. They are never encoded.
     package var imports: [ImportedFiles] = []
 
     /// Where the files are in the container.
@@ -29,13 +28,15 @@ package struct TaskFiles: Hashable, Sendable {
     }
 }
 
-/// Files deleted by a parent with `--delete`; older uploads of them are not given to dependents.
+/// The files that a parent with `--delete` deleted.
+///
+/// Copies uploaded for a dependent are omitted too, unless modified after the parent's submission.
 package struct ImportedDeletions: Hashable, Sendable {
     /// The `AttemptOutputs.marks` of all the parent's chunks or ranks, even those without files.
     package var marks: Set<BlobDigest> = []
     /// The parent's `TaskFiles.downloads`; if not empty, only matching deletions apply.
     package let patterns: [String]
-    /// Whether the parent submitted the task, so that the uploads are the parent's own files.
+    /// Whether the parent submitted this task; its deletions then apply to uploads of any age.
     package var isSubmitter = false
 
     /// Starts with an empty `marks`.
@@ -56,7 +57,7 @@ package struct ImportedFiles: Hashable, Sendable {
     package var omittedMemberCount = 0
     /// The first notice of overwritten files (`AttemptOutputs.overwritten`) in the parent's chunks.
     package var overwritten: String?
-    /// The parent's newest checkpoint, which replaces that folder of `parts`.
+    /// The parent's newest checkpoint, which overrides the same folders in `parts`.
     package var checkpoint: ImportedCheckpoint?
     /// The parent's deleted files, if it has `--delete` or both tasks are Slurm jobs.
     package var deletions: ImportedDeletions?

@@ -30,7 +30,7 @@ package struct TaskSoftware: Hashable, Sendable {
 
     /// The folders; none lies inside another.
     package var folders: [Folder] = []
-    /// The links by which the user's paths lead to the folders and to `/work`, outer ones first.
+    /// Symlinks that map the user's local paths to the folders and `/work`, outermost first.
     package var links: [Link] = []
     /// Directories that go before the container's own `PATH`.
     package var searchPath: [String] = []
@@ -44,7 +44,7 @@ package struct TaskSoftware: Hashable, Sendable {
     /// The longest name of an architecture.
     package static let architectureSizeBytesMax = 64
 
-    /// Describes no software.
+    /// Makes an empty value.
     package init() {}
 }
 

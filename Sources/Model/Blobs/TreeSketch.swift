@@ -12,9 +12,9 @@ package struct TreeSketch: Hashable, Sendable {
 
     /// How many blobs are drawn.
     package static let sampleCount = 8
-    /// The most sketches of one task: its folders, its inputs and its entries.
+    /// The most sketches of one task: software folders, inputs and array entries.
     package static let countMax = TaskSoftware.countMax + 2
-    /// A smaller tree has no sketch, and does not affect task placement.
+    /// Trees below this size get no sketch, and do not affect task placement.
     package static let sizeBytesMin: UInt64 = 16 << 20
 
     /// Describes a tree by its samples.

@@ -74,7 +74,7 @@ package struct CheckpointStart: Hashable, Sendable {
 
     /// The time of the restored checkpoint; `nil` when there was none.
     package var time: WallTime?
-    /// `nil` when no newer checkpoint was recorded.
+    /// Why a newer checkpoint may have been missed; `nil` if none was.
     package var caveat: Caveat?
 
     /// Describes a start.

@@ -6,9 +6,9 @@ package struct CheckpointRequest: Hashable, Sendable {
         case periodic
         /// The program has exited with 0: take the folder as it is.
         case exited
-        /// The program exited with 1 to 127; one of its child processes may have been killed.
+        /// The program exited with 1 to 127, perhaps because a child process was killed.
         case failed
-        /// A signal ended the program: take the folder only if it has been quiet since before the stop.
+        /// The program was killed: store the folder only if its last write preceded the stop.
         case killed
     }
 
@@ -16,7 +16,7 @@ package struct CheckpointRequest: Hashable, Sendable {
     package enum Step: Hashable, Sendable {
         /// Store the folder as a checkpoint.
         case whole
-        /// Store the folder as one rank's part; with no `round`, it goes in the rank's attempt row.
+        /// Store the folder as this rank's part; without a `round`, record it in the attempt's row.
         case read(round: UInt64?)
         /// Answer `unchanged` if the folder has not changed since the `previous` part was read.
         case confirm(round: UInt64)
@@ -24,13 +24,13 @@ package struct CheckpointRequest: Hashable, Sendable {
         case merge(round: UInt64, Parts)
     }
 
-    /// The parts of one round, which are all on this node.
+    /// The ranks' trees of one round, all stored on this node.
     package struct Parts: Hashable, Sendable {
         /// One for each rank, from 0; `nil` for a rank that was lost, or is `unstarted`.
         package var trees: [BlobDigest?]
         /// The ranks whose programs never ran, and so have changed nothing.
         package var unstarted: Set<Int>
-        /// Whether rank 0's program has started the processes of all ranks.
+        /// Whether rank 0's program launches the other ranks' processes.
         package var hasLauncher: Bool
 
         /// Describes a round's parts.
@@ -49,7 +49,7 @@ package struct CheckpointRequest: Hashable, Sendable {
     package var files: TaskFiles
     /// Why the checkpoint is taken now.
     package var occasion: Occasion
-    /// The tree that the attempt last stored, or began with; `nil` when there is none or it is unknown.
+    /// The tree of the attempt's last or initial checkpoint; `nil` if none is known.
     package var previous: BlobDigest?
 
     /// Describes a request.
@@ -86,7 +86,7 @@ package struct CheckpointFailure: Error, Hashable, Sendable {
         case notFolder = "not_folder"
         /// A volume or another mount covers the folder.
         case mounted
-        /// The folder was never quiet for long enough.
+        /// The program never stopped writing for long enough.
         case busy
         /// The program was killed, and may have been writing.
         case interrupted
@@ -96,7 +96,7 @@ package struct CheckpointFailure: Error, Hashable, Sendable {
         case noSpace = "no_space"
         /// Reading or storing the folder failed for another reason.
         case failed
-        /// No second node took a copy.
+        /// No other node stored a copy.
         case notCopied = "not_copied"
         /// The store did not answer in time.
         case timedOut = "timed_out"

@@ -22,12 +22,12 @@ package struct CheckpointSpec: Hashable, Sendable {
     package var interval: Duration
     /// The checkpoint that a retry starts from until it has its own.
     ///
-    /// In the spec that a container is created from, it is the checkpoint to restore.
+    /// When a container is created, this is set to the checkpoint to restore.
     package var start: Checkpoint?
     /// The starting checkpoints of a retried array's members, in index order.
     package var memberStarts: [MemberStart] = []
 
-    /// The folder that stands for all of `/work`, which is stored as changes to the inputs.
+    /// The folder name for all of `/work`; only changes to the inputs are stored.
     package static let wholeWork = "."
     /// How many folders a task may name.
     package static let foldersMax = 16
@@ -95,7 +95,7 @@ package struct CheckpointSpec: Hashable, Sendable {
 }
 
 extension CheckpointSpec: WireCodable {
-    /// Writes all properties; an empty string instead of the single folder means a list follows.
+    /// Writes all properties; a list of folders is marked by a leading empty string.
     package func encode(into writer: inout ByteWriter) {
         writer.string(isSingleFolder ? folder : "")
         if !isSingleFolder {
@@ -134,7 +134,7 @@ extension CheckpointSpec: WireCodable {
 }
 
 extension FieldFormat<CheckpointSpec?> {
-    /// The format of a checkpoint field; single-folder specs and other specs use separate fields.
+    /// The format of the field for single-folder specs, or of the field for all other specs.
     static func checkpoint(isSingleFolder: Bool) -> Self {
         Self(
             write: { $0?.encode(into: &$1) },

@@ -2,7 +2,7 @@
 package struct SetAsideCheckpoint: Hashable, Sendable {
     /// Why the checkpoint is not restored automatically; the raw values are stored.
     package enum Cause: UInt8, Hashable, Sendable, CaseIterable {
-        /// The program was cut short, and may have been writing.
+        /// The program was interrupted, perhaps mid-write.
         case interrupted = 1
         /// The checkpoint was complete, but a later attempt could not fetch it and ran without it.
         case unfetched = 2

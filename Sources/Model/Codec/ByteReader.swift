@@ -1,4 +1,4 @@
-/// Why bytes could not be read; the reader's position is then undefined and its value useless.
+/// Why decoding failed; the reader must not be used afterwards.
 public enum CodecError: Error, Equatable, Sendable {
     /// The bytes ended too early.
     case truncated
@@ -12,10 +12,10 @@ public enum CodecError: Error, Equatable, Sendable {
     case trailingBytes
 }
 
-/// Reads what a `ByteWriter` wrote, without ever trusting it.
+/// Decodes untrusted bytes in the format of `ByteWriter`.
 ///
-/// Every count is checked against a bound of the caller's and against the bytes that are left
-/// before anything is allocated. Arbitrary input throws; it never traps.
+/// Before allocating, it checks each count against the caller's limit and the remaining bytes.
+/// Invalid input throws; it never traps.
 public struct ByteReader: Sendable {
     @usableFromInline let bytes: ArraySlice<UInt8>
     @usableFromInline var position: Int
@@ -148,7 +148,7 @@ public struct ByteReader: Sendable {
 
     /// Reads a counted list of at most `bound` elements.
     ///
-    /// Each element takes a byte at least, so a count above what is left is refused at once.
+    /// A count above the remaining bytes is refused, since each element takes at least one.
     @inlinable
     public mutating func list<Element>(
         max bound: Int, _ read: (inout ByteReader) throws(CodecError) -> Element
@@ -161,10 +161,10 @@ public struct ByteReader: Sendable {
         return elements
     }
 
-    /// Reads all fields that are left, each framed by tag and size, tags rising strictly.
+    /// Reads all remaining tagged fields, whose tags must rise strictly.
     ///
-    /// - Parameter read: Reads one field's content; returns `false` for a tag that it does not know.
-    /// - Returns: The frames of unknown fields, as they came, to be kept and written again.
+    /// - Parameter read: Reads one field's content; returns `false` for an unknown tag.
+    /// - Returns: The raw frames of unknown fields, to be kept and written again.
     /// - Throws: `notCanonical` when tags do not rise; whatever `read` throws.
     @inlinable
     public mutating func fields(

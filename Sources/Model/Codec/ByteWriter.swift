@@ -38,7 +38,7 @@ public struct ByteWriter: Sendable {
         written.append(UInt8(rest))
     }
 
-    /// Writes a signed integer in one to ten bytes, small magnitudes first (zigzag).
+    /// Writes a signed integer in one to ten bytes (zigzag).
     @inlinable
     public mutating func signed(_ value: Int64) {
         varint(UInt64(bitPattern: value << 1) ^ UInt64(bitPattern: value >> 63))
@@ -110,7 +110,7 @@ public struct ByteWriter: Sendable {
     /// Makes room for a size of more than one byte, and writes it.
     @usableFromInline
     mutating func insertSize(_ sizeBytes: Int, before start: Int) {
-        // Append the size after the content, then swap the two.
+        // // Append the size, then move it in front of the content.
         let end = written.count
         varint(UInt64(sizeBytes))
         let taken = written.count - end

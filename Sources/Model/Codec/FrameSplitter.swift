@@ -22,17 +22,17 @@ package struct FrameSplitter: Sendable {
 
     /// Buffers received bytes.
     package mutating func append(_ part: some Sequence<UInt8>) {
-        // This moves at most one partial frame.
+        // // Dropping the consumed bytes is cheap: at most a partial frame follows.
         bytes.removeFirst(position)
         position = 0
         bytes.append(contentsOf: part)
     }
 
-    /// Takes out the next whole frame.
+    /// Removes and returns the next complete frame.
     ///
-    /// - Parameter sizeBytesMax: The longest frame that may come now.
-    /// - Returns: The frame; `nil` when the rest of it has not come yet.
-    /// - Throws: `Failure` when its size is wrong, now and from then on.
+    /// - Parameter sizeBytesMax: The frame's size limit.
+    /// - Returns: The frame; `nil` if it is still incomplete.
+    /// - Throws: `Failure` for an invalid size, also on all later calls.
     package mutating func next(
         sizeBytesMax: Int = Channel.frameSizeBytesMax
     ) throws(Failure) -> [UInt8]? {

@@ -1,4 +1,4 @@
-/// Tagged fields as they were read or written, one frame after another.
+/// Iterates over the raw frames of tagged fields.
 private struct TaggedFrames {
     private var reader: ByteReader
     /// The next unread frame: its tag, and all of its bytes.
@@ -19,10 +19,9 @@ private struct TaggedFrames {
 }
 
 extension ByteWriter {
-    /// Merges two lists of tagged fields in tag order; each is sorted, and no tag is in both.
+    /// Writes two sorted, disjoint lists of tagged fields, merged in tag order.
     ///
-    /// Unknown fields may belong between known ones. Appending them instead would make the record
-    /// unreadable, also on any node that stores it.
+    /// Unknown tags may lie between known ones, and no node can read a record with unsorted tags.
     package mutating func fields(_ known: [UInt8], and unknown: [UInt8]) {
         guard !unknown.isEmpty else { return raw(known) }
         var known = TaggedFrames(known)

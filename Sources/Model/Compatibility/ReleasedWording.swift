@@ -46,7 +46,7 @@ extension OutcomeReason.Cause {
         }
     }
 
-    /// Parses a skipped run's reason; it must match exactly, as it can skip later runs too.
+    /// Parses a skipped run's reason strictly, since a false match could skip later runs.
     private static func skipped(_ text: String) -> Self? {
         guard
             let skip = OutcomeReason.Skip.allCases.first(where: {
@@ -73,7 +73,7 @@ extension OutcomeReason.Skip {
 
 /// Errors that released versions identify only by their text.
 package enum ReleasedError: Sendable {
-    /// The runner's or the runtime's reason for exit code 127, as opposed to a program's own exit.
+    /// The runner or runtime found no program, as opposed to a program exiting with 127.
     case programMissing
     /// The task has no standard input, or it is closed.
     case noInput
@@ -96,7 +96,7 @@ package enum ReleasedError: Sendable {
     }
 }
 
-/// A fact in an attempt's stored reason besides its cause; nodes and clients match this text.
+/// A remark in an attempt's stored reason; nodes and clients recognize it by its text.
 package enum AttemptFact: String, Sendable {
     /// The attempt ended before this rank's program could start.
     case rankUnstarted = "stopped with the other ranks, before its program had started"
@@ -117,7 +117,7 @@ package enum AttemptFact: String, Sendable {
         var parts = reason.split(separator: "; ").map(String.init)
         guard let index = parts.firstIndex(where: isSaid) else { return (reason, nil) }
         let remark = parts.remove(at: index)
-        // A node writes "exited with code" only as a prefix for a remark.
+        // // Drop "exited with code N", which nodes add only to introduce a remark.
         if parts == ["exited with code \(exitCode ?? 0)"] { parts = [] }
         return (parts.joined(separator: "; "), remark)
     }

@@ -1,20 +1,19 @@
 /// What the core asks of the container runtime, for one container.
 package enum ContainerCommand: Hashable, Sendable {
-    /// Make the container, without starting the program. Answered by `created`, `failed`,
-    /// `declined`, or `vanished` when the node is to blame.
+    /// Create the container without starting it. Answered by `created`, `failed`, `declined`, or
+    /// `vanished` if the node is at fault.
     indirect case create(TaskSpec, devices: [Device] = [])
     /// Start the program of a created container. Answered by `started` or `failed`.
     case start
     /// Send a signal to the program's first process; ignored when it has ended.
     case signal(Int32)
-    /// Ask the program to end, by the task's own stop signal, else by that of its image, else by
-    /// SIGTERM; ignored when it has ended.
+    /// Send the task's stop signal, else its image's, else SIGTERM; ignored after the end.
     case stop(Int32?)
-    /// Record why the node is about to end the container, for a restarted daemon; a failed write
-    /// does not delay the end. Comes before the signal.
+    /// Save why the container is about to be stopped, in case the daemon restarts. A failed write
+    /// does not delay the stop.
     case noteEnd(EndCause)
-    /// End every process of the container with SIGKILL, a created one's too. Answered by
-    /// `exited`, or `failed` when it never ran.
+    /// SIGKILL all of the container's processes, even before `start`. Answered by `exited`, or
+    /// `failed` if it never ran.
     case kill
     /// Freeze a running, pausable container. Answered by `frozen`, unless it has ended.
     case pause
@@ -22,8 +21,8 @@ package enum ContainerCommand: Hashable, Sendable {
     case resume
     /// Keep the container's exec sessions open: an outage has cut off their clients.
     case holdSessions
-    /// Remove what an ended program wrote into its root file system; its exit status still survives
-    /// a restart. Idempotent.
+    /// Delete an ended program's changes to its root file system, but keep its exit status on disk.
+    /// Idempotent.
     case removeLayer
     /// Remove what is left of an ended container, except its log; its `/work` becomes a `KeptFolder`.
     /// Repeating it is harmless.
@@ -46,9 +45,9 @@ package enum EndCause: Hashable, Sendable {
     case withdrawn
     /// The lease ended, or another node turned out to hold the claim.
     case forfeited
-    /// The memory that tasks without `--memory` share ran out, and this task used most: it fails.
+    /// The pool for tasks without `--memory` ran out; this task used most, so it fails.
     case outOfMemory
-    /// The task has no `--memory`, and was stopped for a task that has: it is requeued.
+    /// The task has no `--memory`, and is requeued to make room for one that has.
     case displaced
     /// The node's disk was nearly full, and this task had written most: it fails.
     case filledDisk
@@ -60,7 +59,7 @@ package enum EndCause: Hashable, Sendable {
     case ranksEnded
     /// The container is a rank whose rank 0 no longer holds the task.
     case orphaned
-    /// Rank 0 gives up before any rank has started: not counted as an attempt.
+    /// Rank 0 gave up before any rank started: not counted as an attempt.
     case abandoned
 
     /// The causes without a detail, by the names under which they are stored.
@@ -107,14 +106,14 @@ package enum ContainerEvent: Hashable, Sendable {
     case noted(String)
     /// The container's total resource usage, if known; precedes the end event.
     case used(ResourceUsage)
-    /// When the program ended, by this machine's clock, if known; precedes the end event. A daemon
-    /// that was down or frozen gets the end event much later.
+    /// When the program ended by this machine's clock, if known. Precedes the end event, which
+    /// comes much later if the daemon was down or frozen.
     case stopped(at: WallTime)
     /// The runner killed the container to protect other tasks, without waiting for the core;
     /// precedes the end event.
     case killed(because: EndCause)
-    /// The program had already exited, so the stop ended only the wait for its leftover processes;
-    /// precedes the end event.
+    /// The program exited before the stop, which only ended its leftover processes. Precedes the
+    /// end event.
     case exitedBeforeStop
     /// The container was frozen or thawed.
     case pause(PauseNews)
@@ -122,11 +121,11 @@ package enum ContainerEvent: Hashable, Sendable {
     case exited(ExitStatus)
     /// The container could not be made or started, and nothing of it runs.
     case failed(ContainerFailure)
-    /// The exit status is lost, and no process is left: the container's monitor or guard died, or a
-    /// node fault prevented its creation. The text says which, for display.
+    /// The container's monitor or guard died, or a node fault prevented its creation, as the text
+    /// says. No process or exit status is left.
     case vanished(String)
-    /// The container was not made because the node has no room for it right now. Neither the task
-    /// nor the node is at fault. Carries the reason.
+    /// The container was not created because the node has no room now, as the text explains.
+    /// Neither the task nor the node is at fault.
     case declined(String)
 }
 
@@ -139,7 +138,7 @@ package enum PauseNews: Hashable, Sendable {
     /// The container stays frozen despite a resume command.
     case refused
 
-    /// How long before its deadline the guard freezes containers; also set in `Sources/Guard`.
+    /// How long before the lease deadline the guard freezes containers; `Sources/Guard` has a copy.
     package static let lead: Duration = .seconds(1)
 }
 

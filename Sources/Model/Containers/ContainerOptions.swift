@@ -1,13 +1,13 @@
 /// Optional process and isolation settings for a task's container.
 ///
-/// Each of these changes what the task means: a node that does not know one of them must not run
-/// it. See `TaskSpec.fieldsNotUnderstood`.
+/// A node must not run a task with an option that it does not know; see
+/// `TaskSpec.fieldsNotUnderstood`.
 package struct ContainerOptions: Hashable, Sendable {
-    /// `USER[:GROUP]`, names or numbers, as the task's root file system knows them; `nil` for root.
+    /// `USER[:GROUP]`, as names in the container or as numbers; `nil` for root.
     package var user: String?
     /// The name of the machine that the task sees, 1…64 characters; `nil` for `magpie`.
     package var hostname: String?
-    /// Takes the place of the image's entrypoint, empty for none; `nil` for the image's own.
+    /// Overrides the image's entrypoint; empty for none, `nil` to keep it.
     package var entrypoint: [String]?
     /// The signal that asks the program to end, 1…64; `nil` for the image's own, else SIGTERM.
     package var stopSignal: Int32?
@@ -27,7 +27,7 @@ package struct ContainerOptions: Hashable, Sendable {
     package var shmSizeBytes: UInt64?
     /// How many bytes the task may write to its root file system; `nil` for no limit.
     package var diskBytes: UInt64?
-    /// Whether the task runs, with a notice, where a limit can't be enforced.
+    /// Whether the task still runs, with a notice, if a limit can't be enforced.
     package var isBestEffort = false
 
     /// Whether standard input comes from the client; otherwise it is empty.
@@ -64,7 +64,7 @@ package struct ContainerOptions: Hashable, Sendable {
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)
 
-    /// How many mounts, capabilities or limits a task may ask for, of each.
+    /// The longest list of mounts, capabilities or ulimits.
     package static let listCountMax = 64
     /// The longest user, host name or path in the options, in bytes.
     package static let textSizeBytesMax = 4_096
@@ -73,7 +73,7 @@ package struct ContainerOptions: Hashable, Sendable {
     /// The host name that stands for the name of the task's node.
     package static let nodeHostname = "@node"
 
-    /// Makes options that ask for nothing.
+    /// Makes the default options.
     package init() {}
 
     /// Whether `path` is a valid mount point: absolute, without `..`, outside `/proc` and `/sys`.
@@ -98,7 +98,7 @@ package enum NetworkMode: UInt8, Hashable, Sendable {
 package struct TmpfsMount: Hashable, Sendable {
     /// The absolute path in the container.
     package var target: String
-    /// Its size in bytes, 1 or more; `nil` for as much as the task's memory takes.
+    /// Its size in bytes, 1 or more; `nil` to be limited only by the task's memory.
     package var sizeBytes: UInt64?
 
     /// Makes a mount.

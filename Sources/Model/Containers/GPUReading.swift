@@ -22,7 +22,7 @@ package struct GPUReading: Hashable, Sendable {
     /// Readings of this size or more are rejected, so that sums do not overflow.
     private static let figureMax: UInt64 = 1 << 52
 
-    /// Describes a GPU without figures.
+    /// Describes a GPU without readings.
     package init(_ device: Device, model: String) { (self.device, self.model) = (device, model) }
 }
 
@@ -68,7 +68,7 @@ package struct GPUUsage: Hashable, Sendable {
     /// Describes GPUs that were not measured.
     package init(names: [String]) { self.names = names }
 
-    /// Reads a `field`.
+    /// Parses the format of `field`.
     init?(field: String) {
         let parts = field.split(separator: " ", omittingEmptySubsequences: false)
         guard parts.count >= 3 else { return nil }

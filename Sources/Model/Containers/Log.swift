@@ -26,7 +26,7 @@ package enum LogStart: Hashable, Sendable {
     case at(LogCursor)
     /// This many lines before the end, counted in one stream, or in both if `nil`.
     case lastLines(UInt32, of: LogStream?)
-    /// At this cursor, skipping ahead if more than `newestSizeBytes` of the log follow it.
+    /// At this cursor, but at most `newestSizeBytes` before the log's end.
     case newest(after: LogCursor)
 
     /// How much of a log's end `newest` reads, in bytes of the log's file.
@@ -71,7 +71,7 @@ package struct LogEntry: Hashable, Sendable {
     }
 }
 
-/// An excerpt of a container's log; its entries are all of one segment, that of `next`.
+/// An excerpt of a container's log; all entries are from the segment of `next`.
 package struct LogChunk: Hashable, Sendable {
     /// The output, in the order in which it was written.
     package var entries: [LogEntry]
@@ -86,7 +86,7 @@ package struct LogChunk: Hashable, Sendable {
     package var isEnd: Bool
     /// Whether the chunk comes from another node's copy of the log's tail.
     package var isCopy = false
-    /// Whether the output may continue beyond the available log.
+    /// Whether the program may have written more than this log contains.
     ///
     /// Set by the node that answers a client, and never sent to peers.
     package var isCut = false

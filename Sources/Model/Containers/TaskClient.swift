@@ -1,4 +1,4 @@
-/// The client's paths in a container; they are in `/dev`, so they hide no image file.
+/// The client's paths in a container; they are in `/dev` to avoid hiding an image's files.
 package enum TaskClient {
     /// The node's `client`; the commands are links to it.
     package static let program = "/dev/.magpie-program"
@@ -8,13 +8,13 @@ package enum TaskClient {
     package static let commands = "\(folder)/bin"
     /// The folder with `slurmNames`.
     package static let slurmCommands = "\(folder)/slurm"
-    /// A folder that exists if the task may use the API, even while no daemon listens.
+    /// A folder that exists if the task may use the API, even while the daemon is down.
     package static let socketFolder = "\(folder)/api"
     /// The task's own socket.
     package static let socket = "\(socketFolder)/socket"
     /// The name of a Slurm job's main process, and of the parent of each step's tasks.
     package static let supervisorName = "slurmstepd"
-    /// The command of a Slurm job; stored specs have this path.
+    /// The program that a Slurm job runs; this path is in stored specs.
     package static let supervisor = "\(slurmCommands)/\(supervisorName)"
     /// The Slurm command names that the client implements.
     package static let slurmNames = [

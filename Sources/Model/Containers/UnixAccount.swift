@@ -1,4 +1,4 @@
-/// The Unix user that a task must run as, by number, as the submitting node knew it.
+/// The numeric IDs that a task must run as, from the submitting node.
 package struct UnixAccount: Hashable, Sendable {
     /// The user ID.
     package var user: UInt32
@@ -7,7 +7,7 @@ package struct UnixAccount: Hashable, Sendable {
     /// The IDs of the supplementary groups, in ascending order.
     package var otherGroups: [UInt32]
 
-    /// The most supplementary groups; older nodes cannot pass on a field above 1,024 bytes.
+    /// The most supplementary groups, since older nodes cannot relay a field above 1,024 bytes.
     package static let otherGroupsMax = 200
 
     /// Makes an account, with the lowest `otherGroupsMax` of the supplementary groups.

@@ -1,4 +1,4 @@
-/// The registry in a name, and the spellings that docker treats as one name.
+/// Finds a name's registry, and the spellings that docker treats as equal.
 ///
 /// Source: distribution/reference, `normalize.go`.
 extension ImageName {
@@ -37,7 +37,7 @@ extension ImageName {
         }.filter { $0.registry == nil && $0.paths == paths }
     }
 
-    /// The shortest spelling: equal for all names that mean the same.
+    /// The shortest spelling, which equivalent names share.
     package var shortest: ImageName { spellings.first ?? self }
 
     private var writtenHost: String? {

@@ -17,7 +17,7 @@ package struct ImageName: Hashable, Comparable, Sendable, LosslessStringConverti
     /// The longest whole name, in bytes.
     package static let sizeBytesMax = repositoryLengthMax + 1 + tagLengthMax
 
-    /// Starts the tag that stands for a digest.
+    /// The prefix of a tag that encodes a digest.
     private static let digestTagPrefix = "_sha256-"
 
     /// The whole name, with its tag or its digest.

@@ -8,7 +8,7 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
 
     /// A node that announces no level.
     package static let initial = FeatureLevel(0)
-    /// Task files, stored logs, and blob transfer on connections of its own.
+    /// Task files, stored logs, and dedicated blob connections.
     package static let files = FeatureLevel(1)
     /// Arrays and dependencies.
     package static let arrays = FeatureLevel(2)

@@ -44,8 +44,8 @@ package struct KeyRingChange: Hashable, Sendable {
     }
 }
 
-/// A permanent removal of nodes: anything signed with their keys is dropped, and admissions that
-/// they sponsored become invalid, except for `spared`.
+/// A permanent removal of nodes, which invalidates their signatures and the admissions that they
+/// sponsored, except for `spared`.
 package struct Eviction: Hashable, Sendable {
     /// The evicted nodes, sorted: the one that the operator named and, with a cascade, the nodes
     /// that it sponsored.

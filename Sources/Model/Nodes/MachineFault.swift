@@ -26,7 +26,7 @@ package struct MachineFault: Hashable, Sendable {
         case gpuBusy = 11
         /// NVIDIA's libraries have another version than its kernel module, as after an upgrade.
         case gpuDriverMismatch = 12
-        /// The GPUs' driver has neither answered nor failed yet, so any card may be busy.
+        /// The GPU driver has not answered yet, so it is unknown which GPUs are busy.
         case gpuDriverAwaited = 13
         /// The node lacks `/dev/nvidia-uvm`, without which CUDA does not start.
         case gpuUVMMissing = 14
@@ -34,7 +34,7 @@ package struct MachineFault: Hashable, Sendable {
 
     /// What is wrong.
     package let kind: Kind
-    /// What the fault is about; empty if the text did not fit.
+    /// The folder, GPU, peer or firewall concerned; empty if the text did not fit.
     package let subject: String
 
     /// The most faults that a node advertises.

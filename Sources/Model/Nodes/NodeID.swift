@@ -18,7 +18,7 @@ public struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     public static func < (left: NodeID, right: NodeID) -> Bool { left.value < right.value }
 }
 
-/// Identifies one run of a daemon: 64 random bits drawn at each start, never loaded.
+/// Identifies one run of a daemon: 64 random bits drawn at each start.
 public struct BootID: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The random bits.
     public var value: UInt64
@@ -33,7 +33,7 @@ public struct BootID: Hashable, Comparable, Sendable, CustomStringConvertible {
         Wide128(high: 0, low: value).hexadecimal.suffix(16).lowercased()
     }
 
-    /// Tells whether the left identifier sorts first; the order has no meaning in time.
+    /// Orders by value, which is unrelated to time.
     public static func < (left: BootID, right: BootID) -> Bool { left.value < right.value }
 }
 

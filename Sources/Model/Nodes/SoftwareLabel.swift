@@ -3,7 +3,7 @@ package enum SoftwareLabel {
     /// What precedes the path.
     package static let prefix = "software-dir="
 
-    /// The folders that a node with these labels shows to tasks without an image.
+    /// The folders that a node with these labels mounts in tasks without an image.
     package static func paths(in labels: [String]) -> [String] {
         labels.filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
     }

@@ -1,5 +1,5 @@
 extension OutcomeReason {
-    /// The causes that code acts on; their strings are details for display.
+    /// The typed causes of an end; their strings are only for display.
     package indirect enum Cause: Hashable, Sendable {
         /// The attempt ran for longer than this limit.
         case timedOut(String)
@@ -21,7 +21,7 @@ extension OutcomeReason {
             self = .timedOut("\(spec.timeout?.seconds ?? 0) s")
         }
 
-        /// The text for users; released clients parse it, so only `imageMissing` is reworded.
+        /// The text for users; it must stay parsable by released clients, except `imageMissing`.
         package var message: String {
             guard case .imageMissing(let image, let detail) = self else { return text }
             return "could not fetch image \(image): \(detail)"

@@ -1,8 +1,8 @@
 /// Why a task or an attempt ended, and what it left in the blob store.
 ///
-/// The bytes are a text, then fields that each start with a NUL byte and a letter; a new fact is a
-/// new field. The cause is parsed once, when the value is made. Equality, joins and fingerprints
-/// use the bytes, which keeps what a newer version wrote.
+/// It is stored as a text followed by extensible fields, each starting with NUL and a letter. The
+/// cause is parsed once. Equality, joins and fingerprints use the raw bytes, so fields from newer
+/// versions survive.
 public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolation {
     /// The longest reason that a record carries.
     package static let sizeBytesMax = 512
@@ -11,7 +11,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
 
     /// The stored form, in UTF-8.
     package let bytes: [UInt8]
-    /// The cause; `nil` when the text is only for people.
+    /// The typed cause; `nil` for free text.
     package let cause: Cause?
 
     /// Takes a reason as it was stored.
@@ -82,7 +82,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     /// Whether the reason has text besides its fields.
     package var hasText: Bool { bytes.first ?? 0 != 0 }
 
-    /// The text as it is stored, to make another reason from; users get `message`.
+    /// The stored text, for building another reason; show users `message` instead.
     package var text: String { String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self) }
 
     /// The attempt's outputs; fields of a newer version, and malformed ones, are skipped.
@@ -108,8 +108,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return outputs
     }
 
-    /// The checkpoint that the attempt started from; only in the row of a started attempt with
-    /// checkpoints.
+    /// The checkpoint that the attempt started from; set only in a started attempt's row.
     package var start: CheckpointStart? {
         guard let field = fields.last(where: { $0.first == UInt8(ascii: "b") }) else { return nil }
         let parts = String(decoding: field.dropFirst(), as: UTF8.self)
@@ -119,9 +118,9 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
     }
 
-    /// In a rank's row, the token of the rank 0 claim that the rank ran under.
+    /// The token of rank 0's claim for the attempt in which this rank ran.
     ///
-    /// The task's outcome also carries it if every rank reported its end under that claim.
+    /// The task's outcome also carries it if every rank reported its end in that attempt.
     package var rankZero: FencingToken? {
         guard let field = fields.last(where: { $0.first == UInt8(ascii: "z") }) else { return nil }
         let parts = String(decoding: field.dropFirst(), as: UTF8.self).split(separator: ":")
@@ -130,7 +129,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return FencingToken(generation: generation, index: index)
     }
 
-    /// The members' cancels that count; only in a stopped array's outcome, since `release4`.
+    /// The members that count as canceled; only in a stopped array's outcome, since `release4`.
     package var cancels: FinalCancels? {
         fields.last { $0.first == UInt8(ascii: "k") }
             .flatMap { FinalCancels(text: String(decoding: $0.dropFirst(), as: UTF8.self)) }

@@ -1,4 +1,4 @@
-/// How a task ended, once and for all.
+/// A task's final outcome.
 public struct TaskOutcome: Hashable, Sendable {
     /// The four ways to end.
     public enum Kind: UInt8, Sendable, Comparable, CaseIterable {

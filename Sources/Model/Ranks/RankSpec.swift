@@ -1,6 +1,6 @@
-/// Makes a record one of the ranks of a task that runs on several nodes.
+/// Describes one rank of a task that runs on several nodes.
 ///
-/// Rank 0 is the task itself. Each other rank has a record of its own, which users do not see as a task.
+/// Rank 0 is the task itself. Each other rank has its own record, hidden from users.
 package struct RankSpec: Hashable, Sendable {
     /// Identifies a rank other than 0, and its task.
     package struct Part: Hashable, Sendable {
@@ -59,10 +59,10 @@ extension TaskSpec {
         set { boxedRanks = newValue.map(BoxedRankSpec.some) }
     }
 
-    /// The task of which this is a rank other than 0.
+    /// The task that this rank belongs to; `nil` for rank 0.
     package var owningTask: TaskID? { ranks?.part?.task }
 
-    /// Whether this is a task with `--nodes`, and so its rank 0.
+    /// Whether this is rank 0 of a task with `--nodes`.
     package var leadsRanks: Bool { ranks?.number == 0 }
 }
 

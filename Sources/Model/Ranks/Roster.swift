@@ -44,7 +44,7 @@ package struct Roster: Hashable, Sendable {
     package var port: UInt16 = 0
     /// The checkpoint that all ranks start from.
     package var checkpoint: Checkpoint?
-    /// The variables that rank 0's node has added to the task's, such as a run's due time.
+    /// Environment variables that rank 0's node added, such as a run's due time.
     package var environment: [String] = []
     /// How many gatherings have timed out since the task last started.
     package var overdueCount: UInt8 = 0

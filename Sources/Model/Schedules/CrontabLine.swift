@@ -1,6 +1,6 @@
 /// A whole crontab line, which users may paste where only the time fields belong.
 package struct CrontabLine: Sendable {
-    /// The five fields, or the nickname.
+    /// The five time fields, or a name such as `@daily`.
     package let times: String
     /// The text after the time fields, as it was written.
     package let command: String
@@ -22,7 +22,7 @@ package struct CrontabLine: Sendable {
         "0123456789*?,-/#LW".contains(character)
     }
 
-    /// Whether a word could be the sixth field of a Quartz expression.
+    /// Whether a word could be a sixth time field, as in Quartz cron.
     private static func isField(_ word: Substring) -> Bool {
         word.first != "/" && word.first != "#"
             && word.split { ",-/#".contains($0) }.allSatisfy {

@@ -18,9 +18,9 @@ package struct ScheduleSpec: Hashable, Sendable {
     package var overlap: Overlap
     /// How late a run may start; if `nil`, until the next run is due.
     package var deadline: Duration?
-    /// Run 1 is the first match after this local time; the node sets it at submission.
+    /// The local time of submission; run 1 is the first cron match after it.
     package var start = LocalMinute(0)
-    /// After this time, a run in an hour that a clock change repeats runs twice; `nil` for never.
+    /// From when runs fire twice in an hour that a clock change repeats; `nil` for never.
     ///
     /// The node sets it at submission. It needs `FeatureLevel.release3`.
     package var repeatsAfter: WallTime?

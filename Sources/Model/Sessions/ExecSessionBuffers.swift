@@ -8,7 +8,7 @@ package struct ExecOutputBuffer: Sendable {
 
     /// The buffer's capacity; the program blocks when it is full.
     package static let sizeBytesMax = 256 << 10
-    /// The most buffered runs of bytes; a program that alternates streams blocks sooner.
+    /// The most buffered pieces, after which the program blocks; each change of stream adds one.
     package static let runsMax = 4_096
 
     /// Makes an empty buffer.

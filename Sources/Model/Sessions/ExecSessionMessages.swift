@@ -26,7 +26,7 @@ package enum ExecSessionTarget: Hashable, Sendable {
     case input
 }
 
-/// A program to be started beside that of a task.
+/// A program to run in a task's container.
 package struct ExecProgram: Hashable, Sendable {
     /// The program and its arguments.
     package var command: [String]
@@ -115,7 +115,7 @@ package enum ExecSessionRefusal: UInt8, Hashable, Sendable {
     case gone = 1
     /// The node has reached its session limit.
     case overloaded = 2
-    /// The command makes no sense.
+    /// The command is invalid.
     case invalid = 3
     /// The task has no standard input, or it is closed.
     case noInput

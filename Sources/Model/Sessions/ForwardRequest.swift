@@ -48,7 +48,7 @@ extension ForwardRequest: WireCodable {
     }
 }
 
-/// The answer to a `ForwardRequest`, one byte on the wire; every case but `connected` is thrown.
+/// The one-byte answer to a `ForwardRequest`; all cases but `connected` are errors.
 package enum ForwardReply: UInt8, Error, Sendable {
     /// The task has accepted the connection.
     case connected = 1

@@ -16,7 +16,7 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     case membership = 2
     /// Task records, by task ID.
     case task = 3
-    /// What was collected, and the table's causal context.
+    /// The collected tasks, and the table's causal context.
     case context = 4
     /// Raft log entries, by big-endian index.
     case raftLog = 5
@@ -37,7 +37,7 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     }
 }
 
-/// Names a write, and comes back once everything in it is on disk; counts from 1 per boot.
+/// The ID of a disk write, reported back once it is durable; counts from 1 per boot.
 package struct PersistTicket: Hashable, Comparable, Sendable {
     /// The count.
     package var value: UInt64

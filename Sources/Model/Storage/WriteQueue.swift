@@ -1,9 +1,8 @@
 /// Orders and batches disk writes, and handles their failures.
 ///
-/// Both drivers use it: the daemon's store and the simulator's disk perform its steps and decide
-/// nothing. Writes that arrive while others are in flight form the next batch (group commit). After
-/// a failure all writes fail until the core has been notified (`resume`), so a later write is never
-/// on disk without the earlier ones.
+/// The daemon and the simulator both just perform its steps. Writes that arrive while others are in
+/// flight form the next batch (group commit). After a failure all writes fail until the core has
+/// been notified (`resume`), so a later write is never on disk without the earlier ones.
 package struct WriteQueue: Sendable {
     /// One write, all or nothing, and the ticket that names it.
     package struct Write: Sendable {
@@ -38,7 +37,7 @@ package struct WriteQueue: Sendable {
 
     private enum Item {
         case write(Write)
-        /// A queue marker: the writes after it were submitted once the core knew of this failure.
+        /// Marks the point in the queue at which the core learned of this failure.
         case resume(UInt64)
     }
 
@@ -81,7 +80,8 @@ package struct WriteQueue: Sendable {
         waiting.removeFirst(taken)
         guard !batch.isEmpty else { return nil }
         if let failure, !mutation.isOn(.goesOnAfterFailure) {
-            // Each rejected batch is a new failure, which the core must see before writes resume.
+            // // Count each rejected batch as a new failure, so writes resume only once the core
+            // knows.
             fail(failure.description)
             return .tell(answer(batch, self.failure))
         }
@@ -107,8 +107,7 @@ package struct WriteQueue: Sendable {
         return answer(done, error == nil ? nil : failure)
     }
 
-    /// The unacknowledged writes that may reach the disk, in order; a crash keeps a prefix of them,
-    /// each whole.
+    /// The unacknowledged writes that may reach the disk, in order; any prefix may survive a crash.
     package var unanswered: [Write] {
         guard failure == nil else { return underWay }
         var writes = underWay

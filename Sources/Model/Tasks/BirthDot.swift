@@ -1,6 +1,6 @@
 /// Identifies a task's submission: the accepting node's boot ID and a sequence number.
 ///
-/// Dense: the sequence counts submissions only, so that sets of birth dots shrink to intervals.
+/// The sequence counts only submissions, so sets of birth dots compress to intervals.
 public struct BirthDot: Hashable, Comparable, Sendable {
     /// The boot ID under which the accepting node ran.
     public var origin: BootID

@@ -10,7 +10,7 @@ package struct Dependency: Hashable, Sendable {
         case failure = 3
         /// The parent started or ended; for an array, every chunk did.
         case start = 4
-        /// The parent ended, and each array member's same-index member in the parent succeeded.
+        /// The parent array ended; a member runs if the parent's member with its index succeeded.
         case member = 5
 
         /// Whether a parent with this outcome lets the dependent start.

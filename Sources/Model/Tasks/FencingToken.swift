@@ -2,7 +2,7 @@
 ///
 /// Source: `Docs/Internals/Safety.md`, rule "Token"; Kleppmann, "How to do distributed locking" (2016).
 public struct FencingToken: Hashable, Comparable, Sendable, CustomStringConvertible {
-    // With `index` first, no padding lies between a token and the next field in memory.
+    // // `index` is declared first, so that a token has no padding in memory.
     /// The index of the log entry that granted the claim.
     public var index: UInt64
     /// The lock's generation; rises only when an operator forces a new quorum.
@@ -29,7 +29,7 @@ public struct FencingToken: Hashable, Comparable, Sendable, CustomStringConverti
 /// A fingerprint of a node's machine and data directory.
 ///
 /// A copy of the directory on another machine has the same key but a different fingerprint. Equal
-/// fingerprints may still be copies; different ones are never the same place.
+/// fingerprints do not rule out a copy.
 public struct MachineID: Hashable, Sendable {
     /// A hash of the machine's and directory's identity; zero if unknown.
     public var value: UInt64
@@ -61,6 +61,6 @@ public struct SessionID: Hashable, Comparable, Sendable, CustomStringConvertible
         Wide128(high: 0, low: value).hexadecimal.suffix(16).lowercased()
     }
 
-    /// Tells whether the left identifier sorts first; the order has no meaning in time.
+    /// Orders by value, which is unrelated to time.
     public static func < (left: SessionID, right: SessionID) -> Bool { left.value < right.value }
 }

@@ -5,7 +5,7 @@ package struct NodeConstraint: Hashable, Sendable, CustomStringConvertible {
     /// Whether the task must avoid the listed nodes.
     package let excludes: Bool
 
-    /// Allows only these nodes, or all others.
+    /// Allows only these nodes, or with `excludes` only the others.
     package init(names: [String], excludes: Bool) {
         (self.names, self.excludes) = (names, excludes)
     }

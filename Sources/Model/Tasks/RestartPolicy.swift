@@ -4,7 +4,7 @@ package enum RestartPolicy: Hashable, Sendable {
     case never
     /// When its node is lost (the default).
     case onNodeLoss
-    /// After node loss, or after a failure, up to `restartsMax` failures (1 or more; `nil` for no
+    /// After node loss, or at most `restartsMax` times after a failure (1 or more; `nil` for no
     /// limit).
     case onFailure(restartsMax: UInt32?)
     /// After every end, until it is canceled.
