@@ -1,4 +1,4 @@
-// Drivers import `Cluster` alone: its events, effects and queries are made of these targets' types.
+// Re-exported so that drivers need to import only `Cluster`.
 @_exported public import Administration
 @_exported public import Content
 @_exported public import Execution

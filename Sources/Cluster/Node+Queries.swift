@@ -62,10 +62,10 @@ extension Node {
 
     // MARK: Tasks
 
-    /// How many tasks one page of the list scans; the node does nothing else meanwhile.
+    /// How many tasks one list page scans, since the scan blocks the node.
     package static let listedMax = 128
 
-    /// What is known about a task; `nil` when there is no such task here.
+    /// A task's status; `nil` if this node does not know it.
     package func task(_ id: TaskID) -> TaskStatus? {
         guard let record = table.record(id), record.kind.hasState else { return nil }
         return waits(at: nil).status(of: record)
@@ -96,7 +96,7 @@ extension Node {
     /// How many tasks are known, by their state.
     package var taskCounts: [TaskState: Int] { dispatcher.arrays.stateCounts(table) }
 
-    /// The tasks whose ID begins or ends with `fragment`, at most a handful, in rising order.
+    /// The first few task IDs that begin or end with `fragment`, ascending.
     package func find(_ fragment: String) -> [TaskID] { table.ids(matching: fragment) }
 
     /// Whether the lock has committed the task's end, as far as this node knows.
@@ -108,7 +108,7 @@ extension Node {
             ?? (table.record(id).map { $0.outcome != nil && table.hasRankResults(of: $0) } == true)
     }
 
-    /// A task's newest attempt, if `token` is an earlier one whose node is unreachable.
+    /// A task's newest attempt, if the earlier attempt `token` is on an unreachable node.
     package func attempt(afterLost token: FencingToken, of id: TaskID) -> FencingToken? {
         guard let newest = table.record(id)?.latestAttempt?.token, newest > token,
             let lost = table.attempt(ContainerID(task: id, token: token)), lost.node != self.id,
@@ -124,7 +124,7 @@ extension Node {
 
     /// Why the last attempt of a queued task, or of an array's chunk, could not start.
     ///
-    /// It may quote the task's paths, so it is no part of a `WaitReason`, which every user can see.
+    /// It may quote the task's paths, so it stays out of `WaitReason`, which every user can see.
     package func startFailure(of id: TaskID) -> String? {
         let record =
             dispatcher.arrays.report(id)?.requeuedChunk.flatMap(table.chunkRow) ?? table.record(id)
@@ -139,7 +139,7 @@ extension Node {
         ForwardTarget.of(task, table, membership)
     }
 
-    /// The ranks of the attempt that has this token on rank 0; none unless the task has `--nodes`.
+    /// The ranks of the attempt whose rank 0 has this token; empty without `--nodes`.
     package func ranks(of task: TaskID, attempt: FencingToken) -> [RankStatus] {
         guard let record = table.record(task) else { return [] }
         return RankReport(dispatcher, table, membership).statuses(of: record, attempt: attempt)
@@ -147,12 +147,12 @@ extension Node {
 
     // MARK: Schedules
 
-    /// The schedules that nobody has removed, in order of their IDs.
+    /// The schedules that are not removed, by ID.
     package func scheduleList(at now: Instant) -> [ScheduleStatus] {
         table.scheduleRecords.compactMap { schedule($0.id, at: now) }.filter { !$0.isRemoved }
     }
 
-    /// What is known about a schedule, also a removed one; `nil` when there is no such schedule here.
+    /// A schedule's status, even if removed; `nil` if this node does not know it.
     package func schedule(_ id: TaskID, at now: Instant) -> ScheduleStatus? {
         table.record(id).flatMap {
             dispatcher.schedules.status(of: $0, table, scheduleContext(at: now))
@@ -182,7 +182,7 @@ extension Node {
         return nil
     }
 
-    /// The chunks that have run, and for which `chunk` gives the committed result with its outputs.
+    /// The numbers of the ended chunks whose final result and outputs this node knows.
     package func endedChunks(of array: TaskID) -> [ClosedRange<Int>] {
         dispatcher.arrays.report(array)?.endedChunks ?? []
     }
@@ -205,7 +205,7 @@ extension Node {
         content.images.catalog.listed.map { ($0.name, $0.entry) }
     }
 
-    /// What a name stands for in any of its spellings, as far as this node knows.
+    /// The image that a name, in any spelling, maps to in this node's catalog.
     package func image(named name: ImageName) -> ImageEntry? {
         content.images.catalog.resolve(name)?.entry
     }
@@ -238,7 +238,7 @@ extension Node {
     /// Whether the node holds a lease, as far as it knows.
     package var hasLease: Bool { lock.session != nil }
 
-    /// How far the lock's log is committed as far as this node knows, and in which generation.
+    /// The lock's generation and commit index, as known to this node.
     package var lockCommitted: FencingToken {
         FencingToken(generation: lock.generation, index: lock.commitIndex)
     }

@@ -2,7 +2,7 @@ package import Model
 
 /// Builds the reports from the node's components.
 extension Node {
-    /// How long a daemon that has had no lease yet counts as ready without a quorum.
+    /// How long a new daemon reports ready although it has no quorum yet.
     ///
     /// A script that starts a whole cluster may wait for each node before it starts the next.
     static let startGrace: Duration = .seconds(60)
@@ -23,14 +23,14 @@ extension Node {
         return ClusterHealth(checks)
     }
 
-    /// A census of unfetched results; their copies are not counted yet.
+    /// A list of the unfetched results, before their copies are counted.
     package var resultCensus: ResultCensus {
         ResultCensus(table, content.trees.index.awaitedFiles, membership)
     }
 
-    /// Why a node should get no requests from a load balancer; `nil` when it is ready.
+    /// Why a load balancer should avoid this node; `nil` when it is ready.
     ///
-    /// It names no node, since anybody may ask.
+    /// The text names no node, since the probe is unauthenticated.
     package func unreadiness(at now: Instant) -> Refusal? {
         if let refusal = membership.nonMemberRefusal { return refusal }
         let isStarting =
@@ -71,9 +71,9 @@ extension Node {
             queuedMembers: queued)
     }
 
-    /// How much work waits and runs, by counters; no task is visited.
+    /// The amount of queued and running work, from counters, not a scan.
     package var queueLength: QueueLength {
-        // The table counts each open array as one queued task.
+        // Count an open array's members instead of the array, which the table lists as queued.
         let (tasks, members) = (table.stateCounts, arrayMemberCounts)
         func count(_ state: TaskState) -> Int { (tasks[state] ?? 0) + (members[state] ?? 0) }
         return QueueLength(
@@ -91,7 +91,7 @@ extension Node {
         executor.queries.use.ownUse(executor.supervisor, at: now) ?? .zero
     }
 
-    /// This node's GPUs, and those of the peers that have answered a recent `nodeUse`.
+    /// GPU readings of this node, and of the peers that answered a recent `nodeUse`.
     package func gpus(at now: Instant) -> [NodeID: (readings: [GPUReading], isAwaited: Bool)] {
         executor.queries.use.gpus(at: now).merging([id: (executor.supervisor.devices.gpus, false)])
         { $1 }

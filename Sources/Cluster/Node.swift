@@ -129,12 +129,12 @@ package struct Node: Sendable {
         while content.folders.hasWork, isRunning, !isSuspended {
             perform(content.reviewFolders(replica.table, at: now))
         }
-        // Claims end in many ways, so check after every event.
+        // Any event may end the last claim, which a leaving node waits for.
         if lifecycle.isHandingOver { continueLeaving() }
         if lifecycle.drain.hasWork, !isSuspended { continueDraining() }
     }
 
-    /// When the node next wants `.deadlineReached`, if ever.
+    /// When the driver must next send `.deadlineReached`, if ever.
     package var nextDeadline: Instant? {
         var next = membership.nextDeadline
         guard !isSuspended else { return next }
@@ -201,7 +201,7 @@ package struct Node: Sendable {
     /// Whether the node has read its table, and has not halted.
     var isRunning: Bool { lifecycle.phase != .starting && lifecycle.phase != .halted }
 
-    /// Whether only membership runs: an earlier process may still be alive, or the node has halted.
+    /// Whether only gossip runs, because the node has halted or an earlier daemon may be alive.
     private var isSuspended: Bool { membership.isProving || lifecycle.phase == .halted }
 
     private mutating func deadlineReached() {
@@ -292,7 +292,7 @@ package struct Node: Sendable {
 
     // MARK: Before and after each event
 
-    /// Starts the node once no earlier process can be alive: adopts containers, asks for a session.
+    /// Adopts containers and requests a session, once no earlier daemon can be alive.
     private mutating func startIfReady() {
         guard lifecycle.phase == .starting, !membership.isProving else { return }
         let isBootstrapping = lifecycle.start()
@@ -302,7 +302,7 @@ package struct Node: Sendable {
             emit(.persist(rows, tickets.issue(for: .admin(.membership(nil)))))
         }
         if table.damagedRows > 0 { perform(.damagedRows(table.damagedRows)) }
-        // Set the peers first: rank delays depend on them, and written rows are pushed to them.
+        // Set the peers first: stealing delays depend on them, and new rows are pushed to them.
         let peers = membership.reachablePeers
         dispatcher.scheduler.peersChanged(peers)
         table(.peers(peers))
@@ -318,7 +318,7 @@ package struct Node: Sendable {
         reconsiderOpenTasks()
         perform(warnings.started(membership))
         gossip(.voters(lock.voters))
-        // The lock's log has any change that a crash kept out of the key ring.
+        // Replay the lock's key-ring changes, in case a crash kept one from being saved.
         for change in lock.ringChanges { gossip(.changeRing(change)) }
         shareMembers()
         requireSession()

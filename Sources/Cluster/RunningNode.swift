@@ -2,8 +2,8 @@ package import Model
 
 /// The core of a running daemon; a class, since querying a struct in an optional copies it.
 ///
-/// Reading a property through a class copies the whole value as well, so queries use `inout`, like
-/// changes. Such copies were a quarter of the simulator's time.
+/// Reading a class's property copies it too, so even queries take the node `inout`. Such copies
+/// took a quarter of the simulator's time.
 package final class RunningNode {
     private var core: Node
     /// The node's ID, which never changes.

@@ -18,7 +18,7 @@ package enum Action: TargetAction {
     case treeUnavailable(BlobDigest, cause: String)
     /// This many disks are known to hold one of the trees of a client's submission.
     case inputsCopied(RequestID, copies: Int)
-    /// The wait for the copy of one of an attempt's trees is over.
+    /// The wait for a peer to copy an attempt's tree has ended.
     case outputCopied(ContainerID, BlobDigest)
     /// This many nodes store an attempt's periodic checkpoint.
     case checkpointCopied(ContainerID, copies: Int)

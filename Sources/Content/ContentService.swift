@@ -31,7 +31,7 @@ package struct ContentService: Sendable {
         folders = FolderKeeper(timing: timing, mutation: mutation)
     }
 
-    /// Decides whether to delete the kept folders that have changed, or whose tasks have.
+    /// Decides whether to delete each kept folder that changed, or whose task changed.
     package mutating func reviewFolders(_ table: TaskTable, at now: Instant) -> [Action] {
         folders.review(trees, table, at: now)
     }
@@ -64,7 +64,7 @@ package struct ContentService: Sendable {
         return trees.peersChanged(features.peers, at: now) + news
     }
 
-    /// The command to copy a tree to other nodes; throws if too many copies are pending.
+    /// The command to copy a tree to other nodes; throws if too many are pending.
     package func copy(_ tree: BlobDigest, for owner: TreeCopies.Owner, copies: Int) throws(Refusal)
         -> TreeService.Command
     {

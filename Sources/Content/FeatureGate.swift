@@ -2,14 +2,14 @@ import Gossip
 package import Messaging
 package import Model
 
-/// Knows which members run an older version, and refuses the features that any of them lacks.
+/// Tracks the members that run an older version, and refuses features that any of them lacks.
 ///
-/// Such a member would close and collect tasks that it does not understand. A dead one counts too,
-/// since it may return, unless an operator has forgotten it.
+/// Such a member would close and collect tasks that it does not understand. A dead member may
+/// return, so it counts until an operator declares it gone (forgets it).
 package struct FeatureGate: Sendable {
     /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
     private static let keyPrefix: UInt8 = 16
-    /// The storage key of the flag that the cluster has had a task that pauses.
+    /// The key of a stored flag that says the cluster has had a task with the `pause` policy.
     private static let pauseKey: [UInt8] = [18]
     /// How many members a refusal names.
     private static let namesMax = 16
@@ -20,7 +20,7 @@ package struct FeatureGate: Sendable {
     private var older: [MemberInfo] = []
     /// The highest level that every member has.
     private var commonLevel: FeatureLevel
-    /// The incarnation at which each older member was forgotten; a returning member's is higher.
+    /// Each forgotten member's incarnation at that time; a higher one means it returned.
     private var forgotten: [NodeID: UInt64] = [:]
     /// The reachable peers that have `FeatureLevel.files`, in order of IDs.
     private(set) var peers: [NodeID] = []
@@ -94,14 +94,14 @@ package struct FeatureGate: Sendable {
         }
     }
 
-    /// Raises `floor` for a task that pauses, which may leave permanent entries in the lock.
+    /// Raises the minimum level for a `pause` task, which may leave permanent lock entries.
     package mutating func note(_ spec: TaskSpec) -> [Action] {
         guard spec.onPartition == .pause, floor < .release5 else { return [] }
         floor = .release5
         return [.persist([.put(.identity, key: Self.pauseKey, value: [1])])]
     }
 
-    /// Records and broadcasts that the lock forgot an older member at this node's request.
+    /// Records and broadcasts that an operator declared an older member gone.
     package mutating func forget(_ node: NodeID) -> [Action] {
         guard isEnabled, let member = older.first(where: { $0.id == node }) else { return [] }
         let message = BlobMessage.forgotten(node, incarnation: member.incarnation)

@@ -10,7 +10,7 @@ package enum APIPaths {
     package static let events = "/v1/events"
     /// Each submitter's resource usage.
     package static let usage = "/v1/usage"
-    /// The limits of submitters, and what counts against them.
+    /// Submitters' limits and their usage.
     package static let limits = "/v1/limits"
     /// `POST`: sets or unsets some limits.
     package static let limitChange = "/v1/limits/change"
@@ -24,7 +24,7 @@ package enum APIPaths {
     package static let timeline = "/v1/timeline"
     /// What each submitter has queued and holds now.
     package static let shares = "/v1/shares"
-    /// An array's members, counted by state in equal cells.
+    /// An array's members in equal groups, each counted by state.
     package static func members(_ array: String) -> String { "\(task(array))/members" }
     /// `POST` with an upgrade to `forwardProtocol`: a TCP connection to a port in a task.
     package static func forward(_ id: String, port: UInt16) -> String {
@@ -95,7 +95,7 @@ package enum APIPaths {
     package static let frames = "application/x-ndjson"
     /// The keepalive interval of idle frame and event streams.
     ///
-    /// A keepalive is an empty line or a comment. Missing several means the node is lost.
+    /// A keepalive is an empty line or a comment. After missing several, assume the node is lost.
     package static let silenceMax: Duration = .seconds(10)
     /// The largest body of a request, in bytes.
     package static let bodySizeBytesMax = 1 << 20

@@ -1,7 +1,7 @@
 /// Shortens a long line of output for a log's tail.
 ///
-/// A progress bar can make one line of many megabytes. Shortening the pieces and then their
-/// concatenation gives the same result as shortening the whole.
+/// A progress bar can make one line of many megabytes. A line can be shortened piece by piece as it
+/// arrives, with the same result.
 package enum BriefLine {
     /// How much of each end of a long line stays.
     package static let edgeSizeBytes = 4 << 10

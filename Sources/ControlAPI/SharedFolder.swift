@@ -1,6 +1,6 @@
-/// A folder at the same path on several nodes: an allowed volume plus a node label.
+/// A folder at the same path on several nodes, set up as an allowed volume plus a node label.
 ///
-/// The label distinguishes it from a local folder that is allowed as a volume at that path.
+/// Without the label, the volume could be a different local folder on each node.
 package enum SharedFolder {
     private static let key = "shared-dir"
 

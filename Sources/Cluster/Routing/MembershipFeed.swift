@@ -2,7 +2,7 @@ import Gossip
 import Lock
 import Model
 
-/// Remembers what membership and other components last exchanged, to pass on only changes.
+/// Remembers the last state passed to and from membership, so that only changes are sent.
 struct MembershipFeed: Sendable {
     /// The member list in the form that other components need.
     struct Update {
@@ -21,7 +21,6 @@ struct MembershipFeed: Sendable {
     /// Whether the last update was made from this revision of the members.
     func isCurrent(_ revision: UInt64) -> Bool { self.revision == revision }
 
-    /// Reads the current members.
     mutating func update(from membership: Membership) -> Update {
         revision = membership.revision
         let node = membership.id
@@ -57,7 +56,7 @@ extension LockMember {
             case .alive: .alive
             case .suspect: .suspect
             case .dead: .dead
-            // For the lock, an evicted member has left.
+            // The lock treats an evicted member as having left.
             case .left, .evicted: .left
             }
         let zone = labels.first { $0.hasPrefix(LockMember.zoneLabel) }

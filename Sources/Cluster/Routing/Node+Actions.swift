@@ -12,10 +12,10 @@ enum NodeTimer: Sendable {
     case admin(AdminTimer)
 }
 
-/// Performs what all targets ask for, and feeds events to the protocols.
+/// Performs the components' actions, and feeds events to the protocols.
 ///
-/// The functions that perform actions are recursive, as is `drainEffects`. The optimiser would inline them
-/// many levels deep, which triples the module's compile time and makes stack frames of 120 KiB.
+/// These functions and `drainEffects` are recursive. Left alone, the optimiser inlines them many
+/// levels deep, which triples the module's compile time and makes stack frames of 120 KiB.
 extension Node {
     mutating func perform(_ actions: [CommonAction]) { for action in actions { perform(action) } }
 

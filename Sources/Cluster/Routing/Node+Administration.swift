@@ -45,7 +45,7 @@ extension Node {
         perform(lifecycle.continueDraining(context))
     }
 
-    /// Takes the next steps of leaving, once neither this node nor the lock knows of a claim.
+    /// Continues leaving the cluster, once this node holds no claim and the lock agrees.
     mutating func continueLeaving() {
         guard executor.supervisor.isEmpty, !dispatcher.scheduler.stealer.isAsking, !lock.hasClaims
         else { return }

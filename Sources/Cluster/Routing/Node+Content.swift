@@ -1,7 +1,7 @@
 import Gossip
 package import Model
 
-/// Routes what concerns images and file trees.
+/// Routes the actions for images and file trees.
 extension Node {
     @inline(never) mutating func perform(_ actions: [Content.Action]) {
         for action in actions {

@@ -1,6 +1,6 @@
 import Model
 
-/// Routes what concerns containers, their checkpoints and their logs.
+/// Routes the actions for containers, checkpoints and logs.
 extension Node {
     @inline(never) mutating func perform(_ actions: [Execution.Action]) {
         for action in actions {

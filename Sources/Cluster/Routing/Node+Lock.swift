@@ -29,7 +29,7 @@ extension Node {
             content.trees.setInTouch(true, at: now)
             sessionOpened(keeping: kept)
             perform(executor.lease.leaseExtended(until: leaseEnd, executor.supervisor))
-            // Needed if the session kept a forfeited claim whose container has already ended.
+            // Check again: if the session kept a claim that this node gave up, a new one is due.
             openSessionIfSafe()
         case .leaseExtended(let session, let leaseEnd):
             content.trees.setInTouch(true, at: now)
@@ -97,20 +97,20 @@ extension Node {
         }
         switch denial {
         case .heldBy, .notBefore, .noSession:
-            // A change that arrived during the claim may have taken the task out of the queue.
+            // Requeue the task: a change during the claim may have removed it from the queue.
             reconsider(task)
             dispatcher.scheduler.scheduleRetry(
                 of: task, after: denial, table.record(task), membership, at: now)
         case .closed(let outcome, let token): recordOutcome(outcome, of: task, token)
         case .collected:
             dispatcher.scheduler.withdraw(task)
-            // This node may not know the dot of the task's submission.
+            // Drop the task by its ID, since this node may not know its submission's dot.
             let event = dispatcher.arrays.collectedInLock(task, wall: wallTime, at: now)
             table(event)
         }
     }
 
-    /// Copies the first close that the lock committed into the table, whichever node asked for it.
+    /// Writes the outcome that the lock committed into the table, whichever node closed the task.
     private mutating func recordOutcome(
         _ outcome: TaskOutcome, of task: TaskID, _ token: FencingToken?
     ) {
@@ -122,7 +122,7 @@ extension Node {
 
     /// Reports to the lock which of its ended tasks the table has collected.
     ///
-    /// The lock keeps a task's entry if no leader noticed the collection. So this runs on a new
+    /// The lock would keep their entries if the leader missed a collection. So this runs on a new
     /// leader, after the leader's backlog overflowed, and when `CollectionSweep` is due.
     mutating func reportCollected() {
         let ended = lock.endedBirths.filter { table.collected.contains($0.dot) }
@@ -196,7 +196,7 @@ extension Node {
         perform(ReleasedClaims.dropped(claim, table, membership, lock))
     }
 
-    /// Frees a forgotten node's tasks, and tells the peers, which rarely retry such claims.
+    /// Frees the tasks of a node declared gone, and notifies peers, which would be slow to retry.
     private mutating func forgotten(_ node: NodeID) {
         perform(content.features.forget(node))
         let tasks = dispatcher.scheduler.holders.tasks(of: node)

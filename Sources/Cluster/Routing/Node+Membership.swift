@@ -82,7 +82,7 @@ extension Node {
     private mutating func memberChanged(_ member: MemberInfo) {
         let notices = warnings.memberChanged(member, admittedCount: membership.admittedCount)
         perform(notices)
-        // A full member list changes many members at once; share the result only once.
+        // One gossip message can change many members; pass on the new list only once.
         if !feed.isCurrent(membership.revision) { shareMembers() }
         perform(dispatcher.scheduler.memberChanged(member))
         emit(.observe(.memberChanged(member.id, MemberState(member.state))))
@@ -110,7 +110,7 @@ extension Node {
         perform(dispatcher.limits.peersChanged(content.features.peers(with: .release3), at: now))
     }
 
-    /// The lowest feature level that may join; limits raise it, as older nodes ignore them.
+    /// The lowest feature level that may join; submitter limits raise it, as old nodes ignore them.
     var requiredFeatures: FeatureLevel {
         let needed = max(
             dispatcher.ledger.limits.isInForce ? .release3 : .initial,

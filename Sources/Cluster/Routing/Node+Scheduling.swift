@@ -54,7 +54,7 @@ extension Node {
             if record.isCancelRequested || dispatcher.arrays.isCanceled(record) {
                 supervisor(.end(claim, because: .canceled))
             }
-            // Withdraw even if it looks queued: a duplicate node may have reported it lost.
+            // Unqueue a task held here, even if a duplicate of this node reported it lost.
             if executor.supervisor.answersFor(claim) { return dispatcher.scheduler.withdraw(task) }
             if let row = executor.lease.lostAttempt(of: record) {
                 return table(.writeAttempt(task, row))
@@ -73,7 +73,7 @@ extension Node {
         for record in table.records where record.outcome == nil { reconsider(record.id) }
     }
 
-    /// Lets the arrays that have changed offer chunks, fold results and close what has ended.
+    /// Lets each changed array offer chunks, fold results, and close if it has ended.
     mutating func advanceArrays() {
         for _ in 0..<TaskArrays.stepsMax {
             let actions = dispatcher.arrays.step(
@@ -132,7 +132,7 @@ extension Node {
         adoptLimits()
         dispatcher.scheduler.wake()
         guard isRunning else { return }
-        // The tasks of lost nodes may now belong in another line of the queue.
+        // New limits may move the tasks of lost nodes to another line.
         for task in dispatcher.scheduler.holders.nodes.flatMap(dispatcher.scheduler.holders.tasks)
         where dispatcher.scheduler.stealer.knows(task) { reconsider(task) }
     }

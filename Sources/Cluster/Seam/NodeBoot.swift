@@ -4,11 +4,11 @@ package import Model
 
 /// What a node starts from: its disk, its configuration and fresh randomness.
 package struct NodeBoot: Sendable {
-    /// What its disk holds; empty in a new data directory.
+    /// The disk's contents; empty in a new data directory.
     var image: DurableImage
-    /// Its Ed25519 key pair; the driver draws it once and keeps it.
+    /// The node's Ed25519 key pair, which the driver generates once.
     var key: NodeKey
-    /// The new key of a rotation begun in the last run; the disk records whether it finished.
+    /// The new key, if a rotation began before the restart; the disk says if it finished.
     package var nextKey: NodeKey?
     /// Random at each start, and never loaded from disk.
     package var bootID: BootID
@@ -22,8 +22,7 @@ package struct NodeBoot: Sendable {
     var machineBoot: MachineBoot
     /// The wall-clock time at the start.
     var wallTime: WallTime
-    /// Whether some of the lock's stored state is lost; the node then cannot vote, since it may
-    /// contradict its earlier votes.
+    /// Whether stored lock state was lost; the node then must not vote, as it might vote twice.
     package var hasLostLock = false
     /// Whether the key was generated at this start, so that no peer knows the node yet.
     package var isKeyNew = false
@@ -87,7 +86,7 @@ package struct NodeConfiguration: ReportSettings {
     }
     /// The limits that remove ended tasks before their retention is over.
     package var history = HistoryLimits()
-    /// How long a submission waits for other nodes' disks before it settles for fewer.
+    /// How long a submission waits for copies on other nodes before it accepts fewer.
     package var ackWait: Duration = .seconds(2)
     /// How many other nodes keep the end of each task's output; 0 for none.
     package var logCopies: Int = 2
@@ -95,17 +94,17 @@ package struct NodeConfiguration: ReportSettings {
     package var version: String = SoftwareVersion.text
     /// The advertised feature level; simulations lower it to act as an older version.
     package var features = FeatureLevel.current
-    /// Directories below which tasks may have volumes and root file systems; used for `why`.
+    /// Directories allowed for volumes and root file systems, as `client why` reports them.
     package var volumesAllowed: [String] = []
     /// Capabilities beyond the usual ones that tasks may have, or `ALL`.
     package var capabilitiesAllowed: [String] = []
     /// Whether tasks may have the node's own network.
     package var allowsHostNetwork: Bool = false
-    /// Whether tasks may have a network of their own with connections out.
+    /// Whether tasks may have an outbound network.
     package var allowsOutboundNetwork: Bool = false
-    /// The network of tasks that are submitted through this node and name none.
+    /// The network for tasks submitted through this node that specify none.
     package var defaultNetwork = NetworkMode.none
-    /// The partition policy of tasks that are submitted through this node and name none.
+    /// The partition policy for tasks submitted through this node that specify none.
     package var defaultOnPartition = PartitionPolicy.pause
     /// Whether the node can freeze containers.
     package var canPause = true
@@ -115,7 +114,7 @@ package struct NodeConfiguration: ReportSettings {
     package var limitsDisk: Bool = false
     /// Whether the node can limit memory, processors and processes of tasks.
     package var limitsResources: Bool = true
-    /// Whether tasks can have other users than root.
+    /// Whether tasks can have users other than root.
     package var hasOtherUsers: Bool = true
     /// Whether tasks can run in private user namespaces, with no privileges on the node.
     package var hasUsersToGive: Bool = true
@@ -127,20 +126,21 @@ package struct NodeConfiguration: ReportSettings {
     ///
     /// Anything but 1 is for simulations of many hours in which nothing fails.
     package var probeScale = 1
-    /// The number of admissions at which operators are warned of the cluster's lifetime limit;
-    /// three quarters of it, to leave time to bootstrap another cluster.
+    /// The admission count at which operators are warned of the cluster's lifetime limit.
+    ///
+    /// It leaves time to bootstrap another cluster.
     package var admittedWarned: Int = Membership.admittedMax / 4 * 3
     /// Bytes that a later version would add to its records, for simulations of upgrades.
     ///
     /// Empty in the current version. At most `UnknownFields.tailSizeBytesMax` bytes.
     package var newerFields: [UInt8] = []
-    /// A rule of the membership that is broken on purpose, for tests that must notice.
+    /// A deliberate membership bug that tests must catch.
     package var gossipMutation: GossipMutation?
-    /// A rule of the table that is broken on purpose, for tests that must notice.
+    /// A deliberate table bug that tests must catch.
     package var tableMutation: TableMutation?
-    /// Breaks one rule on purpose, for tests that must notice.
+    /// A deliberate node bug that tests must catch.
     package var mutation: NodeMutation?
-    /// The signature scheme; anything else than Ed25519 is for simulations.
+    /// The signature scheme; only simulations replace Ed25519.
     package var signatures: any SignatureScheme = Ed25519()
 
     /// Makes a configuration with every other setting at its default.

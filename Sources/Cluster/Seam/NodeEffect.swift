@@ -19,11 +19,12 @@ package enum NodeEffect: Sendable {
     case persist([DurableWrite], PersistTicket)
     /// Do something with a container.
     indirect case container(ContainerID, ContainerCommand)
-    /// Set the deadline by which containers that stop on a partition must be killed or frozen, even
-    /// if the daemon fails; no such container may be created before the first deadline is set.
+    /// Set the time at which the guard kills or freezes the containers that need the lease.
+    ///
+    /// This works even if the daemon fails. It must precede the creation of any such container.
     case armGuard(until: Instant)
-    /// Answer `guardConfirmed` once the guard has received its latest deadline, or if there is no
-    /// guard; do not answer if that is uncertain.
+    /// Answer `guardConfirmed` only if the guard certainly has its latest deadline, or there is no
+    /// guard.
     indirect case confirmGuard(LeaseLimit)
     /// Read a local log, waiting up to the given time for output; always answered by `logRead`.
     case readLog(LogReadID, ContainerID, LogStart, waitAtMost: Duration)
@@ -37,12 +38,14 @@ package enum NodeEffect: Sendable {
     indirect case blobs(BlobCommand)
     /// Run an exec session's command at a local container; always answered by `execAnswered`.
     case execSession(ExecQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
-    /// A key rotation is on disk: replace the old key file, and renew the TLS identity.
+    /// A key rotation is durable: replace the old key file, and renew the TLS identity.
     case keepKey(PublicKey)
     /// Read the rules of an IANA time zone, then answer `timeZone` in any case.
     case loadTimeZone(String)
-    /// Check these paths as a task without an image would see them, one request at a time; always
-    /// answered by `systemFilesChecked`.
+    /// Check whether a task without an image would find these paths; answered by
+    /// `systemFilesChecked`.
+    ///
+    /// Only one check runs at a time.
     case checkSystemFiles([String])
     /// Find a free TCP port on this machine for a task's rank 0, and answer `portFound` if there is one.
     case findPort(ContainerID)

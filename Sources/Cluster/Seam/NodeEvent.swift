@@ -4,7 +4,7 @@ package import Model
 
 /// Everything that can happen to a node.
 package enum NodeEvent: Sendable {
-    /// Bytes from another node arrived; unverified, from anybody.
+    /// Bytes arrived from the network; the sender is not verified.
     case received([UInt8], from: PeerAddress, via: Channel)
     /// A stream with this member has closed; a hint that its daemon may have exited.
     case streamEnded(NodeID)
@@ -17,17 +17,17 @@ package enum NodeEvent: Sendable {
     indirect case guardConfirmed(LeaseLimit)
     /// A client asks for something; exactly one `reply` with this ID will follow.
     case request(RequestID, NodeRequest)
-    /// An excerpt of a log of this node was read, or could not be (`nil`: there is no such log).
+    /// The answer to `readLog`; `nil` if there is no such log.
     case logRead(LogReadID, LogChunk?)
     case image(ImageStoreEvent)
     /// The blob store reports something.
     indirect case blobs(BlobEvent)
-    /// A container of this node was measured, or could not be (`nil`: it does not run).
+    /// The answer to `measure`; `nil` if the container is not running.
     case measured(MeasureID, UsageSample?)
     /// The result of an exec session's command on this node.
     case execAnswered(ExecQueryID, ExecSessionReply)
-    /// The current wall-clock time; sent first, then every few seconds, and before a container's
-    /// `stopped`, whose time is on that clock.
+    /// The wall-clock time; sent first, every few seconds, and before each container's `stopped`,
+    /// which has a wall-clock timestamp.
     case wallClock(WallTime)
     /// The answer to `loadTimeZone`; `nil` when the machine lacks the zone.
     indirect case timeZone(String, ZoneRules?)
@@ -35,7 +35,7 @@ package enum NodeEvent: Sendable {
     case systemFilesChecked(missing: [String])
     /// The answer to `findPort`.
     case portFound(ContainerID, UInt16)
-    /// How busy the machine really is; sent at least every few seconds.
+    /// The machine's measured load; sent at least every few seconds.
     case pressure(MachinePressure)
     /// Time for the checks that have no deadline; sent every few seconds.
     case housekeeping
@@ -47,6 +47,6 @@ package enum NodeEvent: Sendable {
     case gpusRead([GPUReading])
     /// The machine's faults have changed.
     case faultsChanged([MachineFault])
-    /// The time that `nextDeadline` named has come.
+    /// `nextDeadline` has passed.
     case deadlineReached
 }

@@ -43,13 +43,13 @@ package enum NodeRequest: Sendable {
     case revokeToken(String)
     /// Leave the cluster gracefully: give back claims, tell the others; answered by `accepted`.
     case leave
-    /// Declare a node gone for good, so that its `wait` tasks may run elsewhere.
+    /// Declare a node gone for good, so its `--on-partition wait` tasks may run elsewhere.
     case forget(NodeID)
-    /// Evict a member, and with `isCascading` also the nodes that it sponsored; answered by
-    /// `evicted` once the lock has committed that and this node has learned of it.
+    /// Evict a member, and with `isCascading` the nodes that it sponsored; answered by `evicted`
+    /// once this node sees the lock commit it.
     case evict(NodeID, isCascading: Bool)
-    /// Rotate to this key, and retire the current one; answered by `accepted` once the lock has
-    /// committed that and this node has learned of it.
+    /// Replace the node's key with this one; answered by `accepted` once this node sees the lock
+    /// commit it.
     case rotateKey(NodeKey)
     /// Force a new quorum on this node after a majority of voters is lost for good; `accepted` once
     /// that is on disk, refused while a majority is alive.
@@ -67,14 +67,14 @@ package enum NodeRequest: Sendable {
     case locateTree(BlobDigest)
     /// Count the copies of at most `BlobMessage.treesMax` trees; answered by `copyCounts`.
     case countCopies([BlobDigest])
-    /// Note that results were fetched or given up; answered by `accepted` at once, since a mark that
-    /// is lost only keeps them longer.
+    /// Mark results as fetched or discarded; answered by `accepted` before the write, since losing
+    /// it only keeps them longer.
     indirect case markResults(ResultMarking)
     /// Ask how full the members' blob stores are; answered by `stores`.
     case stores
     /// Store a running task's files as they are now, on its node; answered by `snapshot`.
     case snapshot(TaskID, path: String?)
-    /// Have a node serve a kept folder's files without storing them; answered by `snapshot`.
+    /// Have a node serve an ended attempt's folder in place; answered by `snapshot`.
     indirect case lend(ContainerID, holder: NodeID, path: String?)
     /// Drain a member, resume it, or query its progress; answered by `drain` once the change is on
     /// that member's disk.

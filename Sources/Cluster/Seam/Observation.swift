@@ -12,9 +12,9 @@ package enum Observation: Sendable {
     case claimsRequested(count: Int)
     /// The lock granted a claim.
     case claimGranted(TaskID, FencingToken)
-    /// The lock did not grant a claim; somebody else was faster, or the task has ended.
+    /// The lock denied a claim: another node was faster, or the task has ended.
     case claimDenied(TaskID)
-    /// The node leads the lock, and has given up a paused attempt of an absent node.
+    /// As the lock's leader, this node has dropped an absent node's paused attempt.
     case claimDropped(ContainerID)
     /// The node stops one of its containers for another task.
     case preempted(Preemption)

@@ -87,12 +87,12 @@ kill_step() {
     signal_steps KILL "$1"
 }
 
-# Whether a task runs, or srun waits for one on another node.
+# Whether a step's task runs here, or srun waits for one on another node.
 has_steps() { [[ $(step_processes) ]] || grep -qsx magpie-rsh /proc/[0-9]*/comm; }
 
 signal_script() { ((_here)) || kill -s "$1" "$_script"; }
 
-# srun is left out, since it would pass the signal on to tasks that have it already.
+# Skips srun, which would forward the signal, so that its tasks would get it twice.
 signal_all() {
     local _folder _name
     for _folder in /proc/[0-9]*; do
@@ -114,7 +114,7 @@ await() {
     done
 }
 
-# stop ENDING: asks all processes to end, as Slurm does. A later reason can override only a requeue.
+# stop ENDING: asks all processes to end, as Slurm does. A second call counts only after a requeue.
 stop() {
     local _cause=''
     [[ ! $_ending || $_ending == requeue ]] || return
@@ -133,7 +133,7 @@ terminate() {
     signal_all TERM
 }
 
-# request ENDING: asks the main process to stop the job. Its signal means "cancel" unless a file says otherwise.
+# request ENDING: writes ENDING to a file and signals the main process. The signal alone means "cancel".
 request() {
     echo "$1" >"$MAGPIE_SLURM_DIR/request"
     kill -s RTMAX "$(<"$MAGPIE_SLURM_DIR/pid")"
@@ -190,11 +190,11 @@ run_once() {
     _script=$!
     [[ ! ${_error:-$_output} ]] || exec 8>>"$(expand "${_error:-$_output}" '' 0)"
     [[ ! $_warning ]] || after "${_warning#*@}" kill "-${_warning%@*}" $$
-    # The node enforces the limit of a job that cannot requeue.
+    # Time only jobs that can requeue; the node enforces the time limit of others.
     ((!_requeues || !_limit)) || after "$_limit" request timeout
     await "$_script"
     _code=$?
-    # The container ends with this process, and steps may still be saving their work.
+    # Wait for steps that are still saving their work: the container ends with this process.
     while [[ $_ending ]] && has_steps; do sleep 0.2; done
     return $_code
 }
@@ -332,7 +332,7 @@ run_task() {
     local _code
     trap : TERM
     (
-        # Each task reads a file from its start; a pipe can go to only one.
+        # If stdin is a file, each task reopens it; a pipe goes only to task 0.
         if (($1)); then if [[ -f /dev/stdin ]]; then exec </dev/stdin; else exec </dev/null; fi; fi
         redirect "$_step" "$1"
         [[ $_label ]] || start_task "$1"
@@ -372,7 +372,7 @@ run_tasks() {
         (trap - INT QUIT && run_task "$_task") <&0 &
         _children+=($!)
     done
-    # A node that stops the job signals every process, and the tasks' last output must still get out.
+    # Survive the SIGTERM that stops the job, so that the tasks' last output still gets out.
     trap _interrupted=1 TERM
     await_all "${_children[@]}"
 }

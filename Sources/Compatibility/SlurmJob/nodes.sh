@@ -6,7 +6,7 @@
 # Saves the container's initial variables, and has mpirun use the job's slots and the script's variables.
 describe_nodes() {
     local _node _slots _name
-    # Save only plain names. /bin/sh drops others, such as exported functions, so those are always sent.
+    # Omit names that /bin/sh drops, such as exported functions, so they always count as changed.
     grep -az '^[A-Za-z0-9_]*=' /proc/$$/environ | LC_ALL=C sort -z >"$MAGPIE_SLURM_DIR/variables"
     for _node in "${!_hosts[@]}"; do
         _slots=$(((${SLURM_NTASKS:-$MAGPIE_NODES} + MAGPIE_NODES - 1 - _node) / MAGPIE_NODES))
@@ -21,7 +21,7 @@ describe_nodes() {
     for _name in {OMPI,PRTE}_MCA_{plm,ras}; do export "$_name=${!_name:-^slurm}"; done
 }
 
-# describe_shell CODE: prints what `serve_node` needs. It sends only changed variables, so nodes keep their devices.
+# describe_shell CODE: prints `serve_node`'s input. Only changed variables go, so a node keeps its own GPU settings.
 describe_shell() {
     local _gone _changed _code=$1 _folder=$PWD _mask
     mapfile -d '' _gone < <(env -0 | LC_ALL=C sort -z | LC_ALL=C comm -z -23 "$MAGPIE_SLURM_DIR/variables" -)
@@ -39,7 +39,7 @@ on_node() {
         "$MAGPIE_RSH" "$1" 'exec /bin/bash -pc '\''eval "$MAGPIE_SLURM_PROGRAM"'\'' slurmd' "${MAGPIE_SLURM_DIR@Q}"
     } < <(describe_shell "$2" && exec cat 2>/dev/null)
     _code=$?
-    # If the feeder exited long ago, another process may have its ID.
+    # Kill the feeder only if it is still our child: its PID may have been reused.
     ! grep -qsx "PPid:.$BASHPID" /proc/$_feeder/status || kill -s KILL $_feeder 2>/dev/null
     return $_code
 }
@@ -66,7 +66,7 @@ on_other_nodes() (
     wait
 )
 
-# run_remote_tasks PLACE: as `run_tasks`. A file that all tasks share is opened here, since that node may lack it.
+# run_remote_tasks PLACE: `run_tasks` on another node. Shared files are opened here, since that node may lack them.
 run_remote_tasks() {
     local _code='' _keep='_file=$(mktemp) && cat >"$_file" && exec <"$_file" && rm "$_file"'
     trap '' "${_passed[@]}"

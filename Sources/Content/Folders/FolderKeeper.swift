@@ -4,8 +4,8 @@ package import Table
 
 /// Decides when to delete the folder of an ended attempt from this node's disk (decision 115).
 ///
-/// It is deleted only once its files are stored, discarded by their owner or expired, or the disk
-/// is full. The task's record lists the folder, and gets the reason before the deletion.
+/// Its files must be stored, discarded by their owner or expired, or the disk must be full. The
+/// reason is written to the task's record first.
 package struct FolderKeeper: Sendable {
     private struct Entry: Sendable {
         let folder: KeptFolder
@@ -32,7 +32,7 @@ package struct FolderKeeper: Sendable {
         (shortage, self.mutation) = (FolderShortage(timing: timing), mutation)
     }
 
-    /// Whether `review` has something to look at.
+    /// Whether any folder awaits `review`.
     package var hasWork: Bool { !changed.isEmpty }
 
     // MARK: Events
@@ -98,7 +98,7 @@ package struct FolderKeeper: Sendable {
             return table.isStoring(id.task) && !table.isRefused(id.task) ? [] : drop(id)
         }
         guard !table.isGivenUp(record) else {
-            // Mark the chunk's row too: so far only its array's page has the discard.
+            // Only the array's result page records the discard, so mark the chunk's row too.
             let marks: [Action] = [.markResults(ResultMarking(.discarded, of: id.task))]
             return [.noteFolder(id.task, .init(folder, .discarded))]
                 + (record.kind.isFolded ? marks : [])
@@ -106,7 +106,7 @@ package struct FolderKeeper: Sendable {
         return noted == nil ? [.noteFolder(id.task, .init(folder, .kept))] : []
     }
 
-    /// Whether the folder is stored as a tree that its task names; unnamed trees expire.
+    /// Whether the folder is stored as a tree that its task references; other trees expire.
     private func isStored(_ folder: KeptFolder, in record: TaskRecord?, _ trees: TreeService)
         -> Bool
     {

@@ -3,8 +3,8 @@ import Table
 
 /// Chooses the kept folders to evict when the disk is short of space.
 ///
-/// Folders that no result depends on are evicted just before stored results. A task's result folder
-/// is evicted only when the node can run no task, and its owner has had time to fetch it.
+/// Folders without results go first, before any stored result. A folder with a task's result goes
+/// only when the disk is too full for any task, and its owner has had time to fetch it.
 struct FolderShortage: Sendable {
     /// The order of eviction.
     private enum Tier: Comparable {
@@ -17,7 +17,7 @@ struct FolderShortage: Sendable {
 
     /// How many folders a node keeps; each takes some inodes and some of the daemon's memory.
     static let countMax = 65_536
-    /// How many folders are evicted per step for lack of inodes, which the core does not count.
+    /// How many folders one step evicts if inodes run out; a folder's inode count is unknown.
     private static let inodeBatchCount = 16
 
     private let timing: BlobTiming
@@ -27,7 +27,7 @@ struct FolderShortage: Sendable {
 
     init(timing: BlobTiming) { self.timing = timing }
 
-    /// Records a failed write, after which a full disk causes eviction without delay.
+    /// Records a failed write; a full disk then triggers eviction without the usual delay.
     mutating func writeFailed() { hasWriteFailed = true }
 
     /// The folders to evict now; `folders` is iterated only during a shortage.
@@ -40,7 +40,7 @@ struct FolderShortage: Sendable {
         fullSince = lacking > 0 || lacksInodes ? fullSince ?? now : nil
         shortSince = room.workingShortage > 0 || lacksInodes ? shortSince ?? now : nil
         let isFull = fullSince.map { hasWriteFailed || now - $0 >= timing.fullDiskWait } ?? false
-        // Delay eviction: a task that suddenly fills the disk is stopped within this time.
+        // Wait before evicting: a task that suddenly fills the disk is stopped meanwhile.
         let isShort = isFull || shortSince.map { now - $0 >= timing.shortageWait / 2 } ?? false
         hasWriteFailed = false
         guard count > 0, isShort || count > Self.countMax else { return [] }
@@ -66,7 +66,7 @@ struct FolderShortage: Sendable {
         return chosen
     }
 
-    /// `nil` for a folder that is about to be deleted.
+    /// A folder's eviction tier; `nil` if it is about to be deleted.
     private static func tier(of folder: KeptFolder, _ table: TaskTable) -> Tier? {
         guard let record = table.record(folder.id.task) else { return .earlier }
         guard record.keptFolders[folder.id.token]?.state ?? .kept == .kept else { return nil }

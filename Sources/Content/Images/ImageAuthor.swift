@@ -8,7 +8,7 @@ package struct ImageAuthor: Hashable, Sendable {
     /// Whether the author may change only its own names.
     let isRestricted: Bool
 
-    /// How many names a restricted author may own, removed ones included, since they stay.
+    /// How many names a restricted author may own; removed names still count.
     static let namesMax = 2_048
 
     /// Describes an author.

@@ -11,10 +11,10 @@ package struct ImageEntry: Hashable, Sendable {
     package var stamp: UInt64
     /// The node that made the change.
     package var node: NodeID
-    /// The submitter who asked for the change; `nil` if an older node made it or passed it on.
+    /// The submitter who made the change; `nil` if it came through an older node.
     package var owner: String?
 
-    /// The highest valid stamp, so that no entry can make a later increment overflow.
+    /// The highest valid stamp, so that increments cannot overflow.
     static let stampMax: UInt64 = 1 << 56
 
     /// A total order over all entries of a name: by stamp, then by everything else.
@@ -26,7 +26,7 @@ package struct ImageEntry: Hashable, Sendable {
             return other.digest.map { digest > $0 } ?? true
         }
         if sizeBytes != other.sizeBytes { return sizeBytes > other.sizeBytes }
-        // The same change may also arrive without its owner, through an older node.
+        // Older nodes drop the owner, so prefer the copy that has one.
         guard let owner else { return false }
         return other.owner.map { owner > $0 } ?? true
     }
@@ -65,7 +65,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// How many names a submitter owns, removed ones included.
     func count(ownedBy owner: String) -> Int { entries.values.count { $0.owner == owner } }
 
-    /// What a name stands for; `nil` when it was never given.
+    /// A name's entry; `nil` if it was never set.
     subscript(name: ImageName) -> ImageEntry? { entries[name] }
 
     /// The row of the image that a name refers to; `nil` if there is none.
@@ -83,7 +83,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
             .map { Row(name: $0.key, entry: $0.value) }
     }
 
-    /// The spellings of a name that stand for an image.
+    /// The spellings of a name that currently map to an image.
     func liveSpellings(of name: ImageName) -> [ImageName] {
         name.spellings.filter { entries[$0]?.digest != nil }
     }

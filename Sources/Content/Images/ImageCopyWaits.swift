@@ -22,11 +22,11 @@ struct ImageCopyWaits: Sendable {
 
     /// How many requests wait at a time; more are answered at once.
     static let waitsMax = 256
-    /// How many peers one wait asks.
+    /// How many peers are asked to copy one image.
     static let peersMax = 2
-    /// How long a wait lasts while no peer makes progress.
+    /// The timeout while no peer makes progress.
     static let stallMax: Duration = .seconds(10)
-    /// How long a wait lasts in all.
+    /// The overall timeout.
     static let timeMax: Duration = .seconds(600)
     private static let intervalMin: Duration = .milliseconds(20)
     private static let intervalMax: Duration = .milliseconds(500)

@@ -5,7 +5,7 @@ struct ChunkTransfer: Sendable {
     var parts: [ImagePart] = []
     /// The pending read request and its deadline.
     var question: (read: ImageReadID, deadline: Instant)?
-    /// How often the store was asked what is missing, for the current source.
+    /// How many checks for missing parts were made for the current source.
     var rounds = 0
     /// How much the current source has sent, in bytes.
     var receivedBytes: UInt64 = 0
@@ -19,7 +19,7 @@ struct ChunkTransfer: Sendable {
     static let servingMax = 64
 }
 
-/// Fetching, keeping and serving.
+/// Fetches, stores and serves images.
 ///
 /// `FetchQueue` picks the sources. The driver reads from those with `FeatureLevel.files`.
 extension ImageReplica {
@@ -42,7 +42,7 @@ extension ImageReplica {
             case .transfer(.image(let digest), let source) where blobPeers.contains(source):
                 emit(.fetch(digest, from: source))
             case .transfer(.image(let digest), _):
-                // An earlier source may have sent part of the image.
+                // First check the store: an earlier source may have sent part of the image.
                 transfers[digest] = ChunkTransfer()
                 emit(.store(.check(digest)))
             case .exhausted(.image(let digest)):
@@ -195,7 +195,7 @@ extension ImageReplica {
 
     // MARK: Places
 
-    /// The peers to ask for an image: those that named it, those that should store it, then any.
+    /// The peers to ask for an image: those that named it, its assigned holders, then any.
     private mutating func sources(of digest: ImageDigest) -> [NodeID] {
         let present = Set(peers)
         var order = catalog.origins(of: digest).filter { present.contains($0) }

@@ -21,7 +21,7 @@ package enum ImageEvent {
     case fetched(ImageDigest, FetchResult)
     /// A write has succeeded or failed.
     case persisted(RegisterTicket, isDone: Bool)
-    /// The time that `nextDeadline` named has come.
+    /// `nextDeadline` has passed.
     case deadlineReached
 }
 
@@ -41,7 +41,7 @@ package enum ImageEffect {
     case unavailable(ImageDigest, reason: String)
     /// The name is on this node's disk.
     case named(RequestID)
-    /// The wait for a second copy is over: this many disks are known to hold name and image.
+    /// The wait for a second copy has ended, with this many disks holding name and image.
     case copied(RequestID, copies: Int)
     /// The request was refused, or its name could not be written to disk.
     case refused(RequestID, Refusal)
@@ -59,9 +59,9 @@ package struct ImageReplica: Sendable {
     private var names: RegisterReplica<ImageCatalog>
     /// The peers that the driver can read from; the others send chunks in messages.
     var blobPeers: [NodeID] = []
-    /// The peers that know about owners of names.
+    /// The peers whose version supports name owners.
     var ownerPeers: Set<NodeID> = []
-    /// Images that the store has said to be complete.
+    /// The images that the store reported as complete.
     package var complete: Set<ImageDigest> = []
     var fetches = FetchQueue()
     var transfers: [ImageDigest: ChunkTransfer] = [:]
@@ -102,7 +102,7 @@ package struct ImageReplica: Sendable {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
-            // Sync names now, or a node that lacks one would pull over an imported image.
+            // Sync names at once: a node that lacks one might pull over an imported image.
             perform(names.peersChanged(peers), emit: emit)
             abandonSilentSources(at: now)
             expectUpkeep(at: now)
@@ -146,7 +146,7 @@ package struct ImageReplica: Sendable {
         names.planOffer(at: now, using: &random)
     }
 
-    /// The size of a task's image; 0 if it is known to be here, or its name now maps to another.
+    /// The bytes to fetch for a task's image; 0 if it is here, or its name was reassigned.
     package func missingBytes(of rootfs: RootFilesystem) -> UInt64 {
         guard case .image(let name, let digest?) = rootfs, !complete.contains(digest),
             let entry = catalog.resolve(name)?.entry, entry.digest == digest
@@ -154,7 +154,7 @@ package struct ImageReplica: Sendable {
         return entry.sizeBytes
     }
 
-    /// When `.deadlineReached` is next wanted.
+    /// When to send `.deadlineReached` next.
     package var nextDeadline: Instant? {
         var next = names.nextOffer
         next.bringForward(to: nextUpkeep)

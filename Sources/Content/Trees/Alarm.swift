@@ -1,6 +1,6 @@
 import Model
 
-/// A resettable deadline for a `TreeService` component, built on uncancelable timers.
+/// A resettable deadline, built on timers that cannot be canceled.
 struct Alarm: Sendable {
     private let timer: TreeService.Timer
     private var due: Instant?
@@ -16,7 +16,7 @@ struct Alarm: Sendable {
         return [.timer(.trees(timer), due: instant)]
     }
 
-    /// Whether an expired timer is the current one; the alarm is then no longer set.
+    /// Whether an expired timer matches the current deadline; if so, clears the alarm.
     mutating func rings(at now: Instant) -> Bool {
         guard let instant = due, instant <= now else { return false }
         due = nil

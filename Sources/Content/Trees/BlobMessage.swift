@@ -8,7 +8,7 @@ package enum BlobMessage: Equatable {
     case query(UInt64, [BlobDigest])
     /// The queried trees that the sender stores, and whether it is leaving the cluster.
     case storedTrees(UInt64, [BlobDigest], isLeaving: Bool)
-    /// Fetch this tree from the sender and keep it; repeated until the wait ends.
+    /// Fetch this tree from the sender and keep it; resent while the sender waits.
     case keep(UInt64, KeepRequest)
     /// The sender's progress with a `keep`; also sent unsolicited when the fetch ends.
     case kept(UInt64, KeepState, receivedBytes: UInt64)
@@ -16,13 +16,13 @@ package enum BlobMessage: Equatable {
     case snapshotQuery(SnapshotID, ContainerID, path: String?)
     /// The snapshot, or why there is none; `nil` while it is being taken.
     case snapshotAnswer(SnapshotID, Result<FileTree, Refusal>?)
-    /// An operator has forgotten this member with an older version, as of this incarnation.
+    /// An operator declared this older member gone, at this incarnation.
     case forgotten(NodeID, incarnation: UInt64)
     /// Which checkpoints of this task do you know? Only for nodes with `FeatureLevel.release3`.
     case checkpointQuery(UInt64, TaskID)
     /// The checkpoints that the sender's table has.
     case checkpointAnswer(UInt64, CheckpointRegister)
-    /// Read or confirm your rank's checkpoint folder. Only for nodes with `FeatureLevel.release4`.
+    /// Rank 0's query for a rank's checkpoint folder. Only for nodes with `FeatureLevel.release4`.
     case partQuery(PartQuery)
     case partAnswer(PartAnswer)
     /// How full is your store? Only for nodes with `FeatureLevel.release5`.

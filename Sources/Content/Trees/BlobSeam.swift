@@ -24,11 +24,11 @@ package enum BlobCommand: Hashable, Sendable {
     case fetch(BlobRoot, from: BlobPeer)
     /// Like `fetch`, for a result that no client has fetched; the default budget does not limit it.
     case fetchResult(BlobDigest, from: BlobPeer)
-    /// Remove trees, unless a changed serial shows that they were stored again since.
+    /// Remove trees, except those stored again meanwhile (their `serial` differs).
     ///
     /// Followed by `usage` once the space is free.
     case drop([StoredTree])
-    /// Exempt this many bytes, which unfetched results take, from the budget.
+    /// Exclude this many bytes of unfetched results from the store's budget.
     case exempt(bytes: UInt64)
     /// Remove unpacked trees and leftovers until the disk has this many bytes free.
     case clearCaches(untilFree: UInt64)
@@ -40,14 +40,14 @@ package enum BlobCommand: Hashable, Sendable {
     ///
     /// Stores everything at or below `path` in `/work`, or without a path, the outputs so far.
     case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
-    /// Like `snapshot` for a kept folder, but uses no space: blobs are made as they are read.
+    /// Like `snapshot` for an ended attempt's folder, but serves it in place, using no space.
     case lend(SnapshotID, ContainerID, TaskFiles, path: String?)
     /// Delete a kept folder.
     case dropFolder(ContainerID)
     /// Store a container's checkpoint folder; always answered by `checkpointStored`.
     ///
-    /// A container has one periodic request at a time. The final one may overlap with that, comes
-    /// before `storeOutputs`, and can be repeated after a restart.
+    /// Periodic requests come one at a time. The final request may overlap a periodic one, precedes
+    /// `storeOutputs`, and can be repeated after a restart.
     case storeCheckpoint(ContainerID, CheckpointRequest)
     /// Read a log from a tree that is stored here; answered by `NodeEvent.logRead`.
     case readLog(LogReadID, ContainerID, tree: BlobDigest, LogStart)
@@ -57,7 +57,7 @@ package enum BlobCommand: Hashable, Sendable {
 package enum BlobEvent: Hashable, Sendable {
     /// The trees on disk when the daemon started; sent once, before any other of these events.
     case inventory([StoredTree])
-    /// A tree is on disk: uploaded, fetched or made here. Precedes the answer that names it.
+    /// A tree is on disk: uploaded, fetched or made here. Sent before any reply about it.
     case stored(StoredTree)
     /// Trees turned out to be damaged, and no longer count as stored.
     case lost([BlobDigest])

@@ -1,6 +1,6 @@
 package import Model
 
-/// How long a node waits for, and keeps, file trees.
+/// Timeouts and retention periods for file trees.
 package struct BlobTiming: Hashable, Sendable {
     /// How long an unreferenced tree is kept, since its task may not have arrived yet.
     package let unnamedGrace: Duration
@@ -12,7 +12,7 @@ package struct BlobTiming: Hashable, Sendable {
     package let shortageWait: Duration
     /// How long the disk may be too full for any task before a kept result folder is evicted.
     package let fullDiskWait: Duration
-    /// How long a checkpoint is kept after newer ones have taken its place.
+    /// How long a replaced checkpoint is kept.
     let supersededGrace: Duration
     /// How long an attempt waits for the members to report its task's checkpoints.
     package let inquiryWait: Duration
@@ -22,9 +22,9 @@ package struct BlobTiming: Hashable, Sendable {
     package let storeWait: Duration
     /// How long storing a log alone may take.
     package let logStoreWait: Duration
-    /// How long a wait for copies lasts while no peer makes progress.
+    /// How long to wait for copies while no peer makes progress.
     let copyStall: Duration
-    /// How long a wait for copies lasts in all.
+    /// The total time limit on waiting for copies.
     package let copyTimeMax: Duration
     /// How soon a tree's copies are checked after a change.
     package let repairDelay: Duration

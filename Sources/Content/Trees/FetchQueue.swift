@@ -2,10 +2,10 @@ import Model
 
 /// Decides which image or file tree is fetched when, and from which peer.
 ///
-/// Each fetch tries its sources in turn. Fetches that something waits for go before the others. The
-/// owner finds the sources and moves the bytes, and calls `nextStep` after every change.
+/// Each fetch tries its sources in turn; background fetches go last. The caller finds the sources,
+/// moves the bytes, and calls `nextStep` after every change.
 package struct FetchQueue: Sendable {
-    /// What the owner must do next.
+    /// What the caller must do next.
     enum Step {
         /// Get the blobs from this peer, then call `sourceFailed` or `remove`.
         case transfer(BlobRoot, from: NodeID)

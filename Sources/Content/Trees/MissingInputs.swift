@@ -37,7 +37,7 @@ package enum MissingInputs {
 
     /// The total backoff of the earlier attempts that failed for missing inputs.
     ///
-    /// A record retains enough attempts for a total of ten minutes.
+    /// A record keeps enough attempts for this sum to reach ten minutes.
     package static func backoffs(before token: FencingToken, of record: TaskRecord?) -> Duration {
         let earlier = record?.attempts.filter { $0.token < token } ?? []
         let count = earlier.reversed().prefix { $0.started == nil }.count { lack(of: $0) != nil }

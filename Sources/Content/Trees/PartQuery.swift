@@ -7,7 +7,7 @@ package struct PartQuery: Equatable, Sendable {
     package var round: UInt64
     /// The rank's container.
     package var container: ContainerID
-    /// If `nil`, the rank reads its folder; otherwise it confirms this digest is still current.
+    /// The digest that the rank must confirm as current; `nil` to have it read its folder.
     package var part: BlobDigest?
 
     /// Makes a query.

@@ -4,20 +4,20 @@ import Table
 
 /// Evicts unfetched results as a last resort to free space (decision 106).
 ///
-/// A copy is dropped once a peer promises to keep the tree; trees that a peer already has come
-/// first. Last copies are removed only in a lasting shortage: a schedule's older runs, then the
-/// largest, each after the removal is durable in its task's record.
+/// First it drops trees that a peer promises to keep, preferring those that a peer already has. If
+/// the shortage lasts, it removes last copies: schedules' older runs, then the largest. Each
+/// removal is first made durable in the task's record.
 struct ResultEviction: Sendable {
     /// Last copies whose removal is being recorded in their tasks.
     private struct Removal: Sendable {
         var trees: [BlobDigest]
-        /// The table's change count that must be durable before removal; `nil` until recorded.
+        /// The table version that records the removal, and must be durable first; `nil` until then.
         var changeCount: UInt64?
     }
 
     /// How many trees are handed over, or removed, in one step.
     private static let batchMax = 1_024
-    /// How many trees without a known replica are offered before removing a last copy.
+    /// How many unreplicated trees are offered to peers before a last copy is removed.
     private static let offersMax = 32
 
     private let node: NodeID

@@ -13,7 +13,7 @@ enum ScheduleResults {
     /// The most runs marked as outdated in one step.
     private static let batchMax = 256
 
-    /// Marks the oldest runs of the largest schedules as outdated until the rest fit.
+    /// Marks the oldest runs of the largest schedules as outdated until the rest fit in `limit`.
     ///
     /// Each schedule keeps its newest run. At least `shortage` bytes are freed.
     static func bound(

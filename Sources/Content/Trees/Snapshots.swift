@@ -138,7 +138,7 @@ package struct Snapshots: Sendable {
                     : "does not answer; try again later")
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
-        // An older node lacks `lendQuery`; a plain snapshot works if it has the space.
+        // An older node lacks `lendQuery`, so ask it for a snapshot, which needs space.
         let message: BlobMessage =
             query.isLending && holder.metadata.features >= .release6
             ? .lendQuery(id, query.container, path: query.path)
@@ -173,7 +173,7 @@ package struct Snapshots: Sendable {
         return [.timer(.snapshot(id), due: now + timeMax), .store(command)]
     }
 
-    /// The task's file patterns; empty if a chunk's folder has outlived its row.
+    /// The task's file patterns; empty if its record is gone, as for a folded chunk.
     private static func files(toLend container: ContainerID, _ table: TaskTable) -> TaskFiles {
         table.record(container.task)?.spec.files ?? TaskFiles(inputs: nil)
     }

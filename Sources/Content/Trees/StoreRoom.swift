@@ -8,7 +8,7 @@ package struct DiskRoom: Hashable, Sendable {
     package var floorBytes: UInt64
     /// With less than this free, no task can run.
     package var leastBytes: UInt64
-    /// Files totalling less than this are too small to affect tasks.
+    /// Evicting fewer bytes than this would not help tasks.
     package var significantBytes: UInt64
     /// Whether the operator set the store's budget, so it also covers unfetched results.
     package var isBudgetStrict: Bool
@@ -42,11 +42,11 @@ package struct StoreRoom: Sendable {
     private static let highPercent: UInt64 = 90
     /// Eviction ends at this share.
     private static let lowPercent: UInt64 = 80
-    /// Repair fills the store up to this share only, so it never causes an eviction.
+    /// Repair fills only this share of the budget, so it never causes an eviction.
     private static let sparePercent: UInt64 = 75
-    /// The unfetched results of schedules may take this share.
+    /// The share of the budget for schedules' unfetched results.
     private static let schedulesPercent: UInt64 = 50
-    /// The cap on working space reserved for tasks, above the disk's minimum free space.
+    /// The most free space kept for tasks to write to, on top of the disk's minimum.
     private static let workingBytesMax: UInt64 = 64 << 30
 
     /// The space that the trees take.
@@ -105,7 +105,7 @@ package struct StoreRoom: Sendable {
         return max(isNearlyFull ? budgetedBytes - share(StoreRoom.lowPercent) : 0, diskExcessBytes)
     }
 
-    /// The bytes to evict for low disk space; nonzero before unfetched results are at risk.
+    /// The bytes of other trees to evict from a filling disk, before unfetched results must go.
     var diskExcessBytes: UInt64 {
         guard let disk, usedBytes >= disk.significantBytes else { return 0 }
         let working = working(disk, unfetchedBytes)
@@ -124,17 +124,17 @@ package struct StoreRoom: Sendable {
     func diskShortage(_ passing: Passing) -> UInt64 {
         guard let disk, unfetchedBytes >= disk.significantBytes else { return 0 }
         var free = disk.freeBytes + passing.evictableBytes
-        // While tasks can run, their inputs count as working space twice: stored and unpacked.
+        // Tasks' inputs will free twice their size (stored and unpacked), if tasks can run.
         if disk.freeBytes >= disk.leastBytes { free += 2 * passing.pinnedBytes }
         if !isBelowFloor { free += passing.newBytes }
         let floor = [disk.floorBytes, disk.leastBytes].first { free + unfetchedBytes > $0 }
         guard let floor else { return 0 }
-        // Evicting a result frees space and also shrinks the required working space.
+        // Each evicted byte gains 5/4: it also lowers the space reserved for tasks by 1/4.
         let byShare = (floor + unfetchedBytes / 4).less(free) / 5 * 4
         return min(byShare, (floor + working(disk, .max)).less(free))
     }
 
-    /// How many more bytes must be freed to avoid evicting unfetched results.
+    /// How many more bytes must be freed so that no unfetched result is evicted.
     var workingShortage: UInt64 {
         disk.map { ($0.floorBytes + working($0, unfetchedBytes)).less($0.freeBytes) } ?? 0
     }
@@ -144,7 +144,7 @@ package struct StoreRoom: Sendable {
 
     private var budgetedBytes: UInt64 { usedBytes - exemptBytes }
 
-    /// The working space reserved for tasks; larger results suggest that tasks write more.
+    /// The free space kept for tasks; it grows with `unfetched`, a hint of how much they write.
     private func working(_ disk: DiskRoom, _ unfetched: UInt64) -> UInt64 {
         min(unfetched / 4, disk.totalBytes / 10, StoreRoom.workingBytesMax)
     }

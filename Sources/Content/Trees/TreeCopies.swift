@@ -3,8 +3,8 @@ package import Model
 
 /// Replicates local file trees to peers, and waits until the copies are on disk.
 ///
-/// A wait asks as few peers as it needs, and one more whenever one refuses, is silent or stalls. A
-/// peer answers when done; the request is resent to survive loss and to poll progress.
+/// It asks as few peers as needed, plus one whenever a peer refuses, is silent or stalls. A peer
+/// answers when done; the request is resent to survive loss and to poll progress.
 package struct TreeCopies: Sendable {
     /// What the copy is for.
     package enum Owner: Sendable {
@@ -40,9 +40,9 @@ package struct TreeCopies: Sendable {
         var asked: [Peer] = []
     }
 
-    /// How many waits there may be.
+    /// The most copy operations pending at once.
     static let countMax = 4_096
-    /// How many extra peers one wait may ask, beyond the copies it needs.
+    /// How many extra peers one operation may ask, beyond the copies it needs.
     private static let sparePeersMax = 8
     /// How often a peer's transfer may break off before it counts as a refusal.
     private static let interruptionsMax = 3
@@ -61,18 +61,18 @@ package struct TreeCopies: Sendable {
 
     var count: Int { waits.count }
 
-    /// Whether the limit on concurrent waits is reached.
+    /// Whether `countMax` copy requests are pending.
     var isFull: Bool { waits.count >= TreeCopies.countMax }
 
     func isCopying(_ tree: BlobDigest) -> Bool { waitCounts[tree] != nil }
 
-    /// The bytes of this tree that peers have received, in the most advanced wait.
+    /// The most bytes of this tree that any pending copy has transferred.
     func copiedBytes(of tree: BlobDigest) -> UInt64 {
         waits.values.filter { $0.request.tree == tree }
             .map { $0.asked.reduce(UInt64(0)) { $0 &+ $1.totalBytes } }.max() ?? 0
     }
 
-    /// Starts a wait for `wanted` peers; it ends with `Command.copied`.
+    /// Starts copying a tree to `wanted` peers; ends with `Command.copied`.
     mutating func start(
         _ id: UInt64, for owner: Owner, _ request: BlobMessage.KeepRequest, wanted: Int,
         preferring preferred: NodeID? = nil, peers: [NodeID], at now: Instant
@@ -86,7 +86,7 @@ package struct TreeCopies: Sendable {
         return poll(id, peers: peers, at: now)
     }
 
-    /// Repeats a wait's requests.
+    /// Resends the pending requests of one copy operation.
     mutating func poll(_ id: UInt64, peers: [NodeID], at now: Instant) -> [Action] {
         guard let wait = waits[id] else { return [] }
         guard now < wait.end, now - wait.lastProgress < timing.copyStall else { return finish(id) }
@@ -126,7 +126,7 @@ package struct TreeCopies: Sendable {
         return advance(id, peers, at: now)
     }
 
-    /// Asks further peers as needed; ends the wait when it has enough copies, or can't get more.
+    /// Asks more peers as needed; finishes when there are enough copies, or no more are possible.
     private mutating func advance(_ id: UInt64, _ peers: [NodeID], at now: Instant) -> [Action] {
         guard let wait = waits[id] else { return [] }
         let lacking = wait.wanted - wait.asked.count(where: \.hasStored)
@@ -151,7 +151,7 @@ package struct TreeCopies: Sendable {
         return added.map { .send(blobs: .keep(id, wait.request), to: $0) }
     }
 
-    /// Orders the peers; large uploads and checkpoints prefer fixed peers, to share blobs.
+    /// Orders the peers; large uploads and checkpoints go to the same peers, to reuse blobs.
     private func ranked(_ peers: [NodeID], for wait: Wait) -> [NodeID] {
         let hasVersions =
             switch wait.owner {

@@ -95,7 +95,7 @@ struct TreeFetches: Sendable {
             return advance(peers)
         }
         switch result {
-        // `complete` follows `stored`, so the tree was lost again and must be refetched.
+        // `complete` without a stored tree means that it was lost again, so refetch it.
         case .complete, .missing: queue.sourceFailed(root, problem: nil)
         case .peerFailed(let problem): queue.sourceFailed(root, problem: problem)
         case .storeFailed(let cause): return fail(tree, .refused, cause: cause) + advance(peers)

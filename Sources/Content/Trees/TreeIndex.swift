@@ -35,7 +35,7 @@ package struct TreeIndex: Sendable {
         let owner: TaskID
         /// The chunk number, if the record is a chunk.
         let chunk: Int?
-        /// The number of the result page: this record's own, or the one with this chunk's marks.
+        /// The number of the result page that this record is, or that covers this chunk.
         let page: Int?
         let references: [TreeReference]
         /// The submitter of the owning task.
@@ -51,7 +51,7 @@ package struct TreeIndex: Sendable {
     private var entries: [TaskID: Entry] = [:]
     /// The chunks and result pages that have an entry, by array.
     private var parts: [TaskID: Set<TaskID>] = [:]
-    /// Collected chunks that keep their entries until their result page arrives, by array and number.
+    /// Collected chunks that stay indexed until their result page arrives, by array and number.
     private var unpaged: [TaskID: [Int: TaskID]] = [:]
     /// The tasks and arrays whose outputs an open task needs.
     private var needed: Set<TaskID> = []
@@ -62,7 +62,7 @@ package struct TreeIndex: Sendable {
     private var release4Tasks: Set<TaskID> = []
     /// How often each submitter's records name each tree.
     private var claims: [Claim: Int32] = [:]
-    /// The arrays whose result pages arrived before their record, so have no submitter yet.
+    /// The arrays with no known submitter, because their result pages arrived first.
     private var unclaimed: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
     /// The trees whose unfetched status changed since `takeRerated`.
@@ -105,7 +105,7 @@ package struct TreeIndex: Sendable {
         entries[task]?.references.filter(\.isCheckpoint).map(\.tree) ?? []
     }
 
-    /// The marks that record these unfetched trees' removal in their tasks; scans all records.
+    /// The record updates that mark these unfetched trees as removed; scans all records.
     func markings(ofRemoving trees: Set<BlobDigest>, because cause: ResultRemoval.Cause)
         -> [ResultMarking]
     {
@@ -144,7 +144,7 @@ package struct TreeIndex: Sendable {
         var changed = name(in: record, table)
         for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
         guard case .results(let array, let page) = spec.arrayRole else { return changed }
-        // Reindex the page's remaining chunk rows: they depend on its marks.
+        // Reindex the page's chunk rows: the page says whether their results were fetched.
         for row in table.chunkRows(withResultsOn: record, page: page, of: array) {
             changed += name(in: row, table)
         }
@@ -159,8 +159,7 @@ package struct TreeIndex: Sendable {
 
     /// Removes a collected record; returns the trees that are no longer referenced.
     ///
-    /// Anti-entropy sends `collected` before records, so a chunk may be removed before its result
-    /// page arrives.
+    /// A chunk stays indexed until its result page arrives, which anti-entropy may send later.
     mutating func remove(_ task: TaskID, _ table: TaskTable) -> [BlobDigest] {
         tasksWithFiles.remove(task)
         arraysAndDependents.remove(task)

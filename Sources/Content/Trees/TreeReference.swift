@@ -5,13 +5,14 @@ import Table
 struct TreeReference: Equatable, Sendable {
     /// The tree's role in the task.
     enum Role: Sendable {
-        /// The inputs or entries of a task that has not ended, its checkpoints, or outputs whose close is pending.
+        /// An unfinished task's inputs, entries or checkpoints, or outputs not yet closed in the
+        /// lock.
         case pinned
         /// The inputs of a task that has ended.
         case inputs
-        /// Outputs not covered by `pinned`; still pinned while an unfinished task imports them.
+        /// Final outputs; they are still pinned while an unfinished task imports them.
         case files
-        /// A log not covered by `pinned`.
+        /// A final log.
         case log
     }
 
@@ -49,7 +50,7 @@ struct TreeReference: Equatable, Sendable {
             let reference = TreeReference(tree: tree, role: outcome == nil ? .pinned : .inputs)
             return (reference, attempts.last { $0.started != nil }?.node, nil)
         }
-        // An ended task's checkpoints, and set-aside folders, are retained like its outputs.
+        // Checkpoints that no attempt will resume from are retained like outputs.
         let kept = record.checkpoints.prefix(CheckpointRegister.countMax)
         let checkpoints =
             (kept + (record.finalPart.map { [$0] } ?? [])).map { ($0, outcome == nil) }
@@ -78,7 +79,7 @@ struct TreeReference: Equatable, Sendable {
         }
     }
 
-    /// Sets each reference's `demand`; logs, marks and old attempts follow the task's results.
+    /// Sets each reference's `demand`; logs and other side trees inherit that of the results.
     private static func rate(_ found: [Found], by results: [KeptResult]) -> [Found] {
         guard !results.isEmpty else { return found }
         let isAwaited = results.contains(where: \.fate.isAwaited)

@@ -2,8 +2,8 @@ import Model
 
 /// Replicates every referenced local file tree to a second reachable node.
 ///
-/// Each tree has one known other holder, its partner. A tree is checked when its partner is missing
-/// or unreachable, and at every audit. It is copied only if no peer has it, so new members cause no
+/// A tree's partner is one other node known to store it. A tree is checked when it has no reachable
+/// partner, and at every audit. It is copied only if no peer has it, so new members cause no
 /// traffic. Checks run in batches, and a few copies at a time.
 package struct TreeRepair: Sendable {
     /// A leaving node's progress in copying its trees to other nodes.
@@ -81,7 +81,7 @@ package struct TreeRepair: Sendable {
     /// Records another holder of a stored tree; `nil` when the tree is gone from here.
     mutating func setPartner(_ peer: NodeID?, of tree: BlobDigest) { partners[tree] = peer }
 
-    /// Schedules a check of a tree that may be newly both stored and referenced.
+    /// Schedules a replica check for a tree that may just have been stored or referenced.
     mutating func watch(_ tree: BlobDigest, isPinned: Bool, at now: Instant) -> [Action] {
         if partners[tree] == nil { unchecked.add(tree, isPinned: isPinned) }
         return alarm.set(now + timing.repairDelay)
@@ -99,7 +99,7 @@ package struct TreeRepair: Sendable {
     ) -> [Action] {
         guard alarm.rings(at: now) else { return [] }
         guard !peers.isEmpty else {
-            // A new scan starts when a peer appears.
+            // No peer can take copies; a new scan starts when one appears.
             abandonBacklog()
             if isHandingOver { handover = .over }
             return []
@@ -132,7 +132,7 @@ package struct TreeRepair: Sendable {
         return scheduleNext(hasTrees: true, at: now) + copies
     }
 
-    /// One of this component's copies has ended; a tree that found no peer waits for the next audit.
+    /// Handles the end of a repair copy; a tree that no peer took waits for the next audit.
     mutating func copied(
         isStored: Bool, _ stored: TreeRetention, _ index: TreeIndex, at now: Instant
     ) -> [Action] {

@@ -38,11 +38,11 @@ package struct TreeRetention: Sendable {
     package private(set) var samples = StoredSamples()
     /// How full the store and its disk are.
     package private(set) var room = StoreRoom()
-    /// The last budget exemption sent to the store.
+    /// The bytes last sent to the store in `exempt`.
     private var toldExemptBytes: UInt64 = 0
     /// Whether the store has reported its usage since the last drop.
     private var isUsageCurrent = true
-    /// Since when the node has held a lease, and so cluster contact, without a break.
+    /// Since when the node has continuously held a lease, which proves cluster contact.
     private var inTouchSince: Instant?
     /// Whether the task table has matched a peer's since `inTouchSince`.
     private var hasTableAgreed = false
@@ -96,10 +96,10 @@ package struct TreeRetention: Sendable {
         room.excessBytes > 0 || room.unfetchedBytes > room.schedulesBytesMax
     }
 
-    /// How long to wait for the next sweep under pressure.
+    /// The delay before the next eviction sweep.
     ///
-    /// The wait lets an earlier drop take effect, to avoid evicting too much. It is short when
-    /// uploads and outputs are about to be refused, but grows with the cost of a sweep.
+    /// It lets the last drop take effect, to avoid evicting too much. It is short when uploads and
+    /// outputs are about to be refused, but grows with the number of trees.
     var pause: Duration {
         guard room.diskExcessBytes > 0 || room.isOverBudget else { return timing.repairDelay }
         return min(.milliseconds(500) + .microseconds(50) * trees.count, timing.repairDelay)
@@ -137,7 +137,7 @@ package struct TreeRetention: Sendable {
         trees[tree]?.isSuperseded = false
     }
 
-    /// Shortens a replaced checkpoint's grace period: a new reference is unlikely.
+    /// Shortens a replaced checkpoint's grace period, since no task is likely to need it.
     mutating func supersede(_ tree: BlobDigest, at now: Instant) -> [Action] {
         guard unnamed[tree] != nil else { return [] }
         trees[tree]?.isSuperseded = true
@@ -233,7 +233,8 @@ package struct TreeRetention: Sendable {
 
     /// Whether the table is recent enough to include every task that references a local tree.
     ///
-    /// Under constant load two tables may never match, so a long-held lease also counts.
+    /// Matching a peer's table shows that. Under load they may never match, so a long-held lease
+    /// also counts.
     private func isTableCurrent(hasPeers: Bool, at now: Instant) -> Bool {
         guard let inTouchSince else { return false }
         let wait = hasTableAgreed || !hasPeers ? timing.evictionGrace : timing.unnamedGrace
@@ -248,7 +249,7 @@ package struct TreeRetention: Sendable {
         }.sorted()
     }
 
-    /// Picks trees to evict; fetched outputs need no grace period and no current table.
+    /// Picks trees to evict; fetched outputs may go at once, even if the table is stale.
     private func evictions(
         _ index: TreeIndex, isTableCurrent: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
     ) -> [BlobDigest] {

@@ -9,7 +9,7 @@ package struct TreeSearches: Sendable {
         /// A repeated submission whose inputs are not on this node.
         case submission(RequestID)
         case fetch(tried: [NodeID])
-        /// A search, by `damagedName`, for partial copies of a tree that no peer has intact.
+        /// A search for damaged copies of a tree that no peer has intact.
         case mending
         /// A client that counts copies.
         case census(RequestID)
@@ -31,7 +31,7 @@ package struct TreeSearches: Sendable {
         var findings: Findings
         /// The trees for which two holders must be found.
         let twice: Set<BlobDigest>
-        /// The peers that are excluded, or were asked for every tree that is still missing.
+        /// The peers to skip: excluded, or already asked for every missing tree.
         var covered: Set<NodeID>
         /// The questions of the current wave that have no answer yet.
         var unanswered: [NodeID: [BlobDigest]] = [:]

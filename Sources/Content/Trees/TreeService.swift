@@ -11,7 +11,8 @@ package struct TreeService: Sendable {
     package enum Command {
         /// Get a tree onto this node; ends with `Action.treeArrived` or `.treeUnavailable`.
         case need(BlobDigest)
-        /// Wait until this many nodes, this one included, store a tree; one peer may be asked first.
+        /// Wait until this many nodes, this one included, store a tree; `preferring` is asked
+        /// first.
         case copy(BlobDigest, for: TreeCopies.Owner, copies: Int, preferring: NodeID? = nil)
         /// Find the peers that store a tree.
         case locate(BlobDigest, for: TreeSearches.Owner)
@@ -19,7 +20,7 @@ package struct TreeService: Sendable {
         case hint(BlobDigest, holder: NodeID)
         /// Keep the outputs of a task or array from being evicted, or stop doing so.
         case pinOutputs(of: TaskID, Bool)
-        /// Drop a checkpoint soon unless a task names it: a newer one has taken its place.
+        /// Drop a replaced checkpoint soon, unless a task references it.
         case supersede(BlobDigest)
         /// Copy every tree to a peer, avoiding the given ones if possible; see `startHandover`.
         case handOver(avoiding: [NodeID])
@@ -165,7 +166,7 @@ package struct TreeService: Sendable {
         avoided.isEmpty ? peers : peers.filter { !avoided.contains($0) }
     }
 
-    /// The uses of the stored trees that have no known copy on another node.
+    /// The index entries of stored trees that have no known copy on another node.
     package var unshared: [TreeIndex.Use] {
         stored.digests.compactMap { repair.partner(of: $0) == nil ? index[$0] : nil }
     }
@@ -260,7 +261,7 @@ package struct TreeService: Sendable {
         return refetch(tree)
     }
 
-    /// Refetches a damaged tree that is referenced; other holders may rely on this copy.
+    /// Refetches a damaged tree that a task references, since peers may count on this replica.
     private mutating func refetch(_ tree: BlobDigest) -> [Action] {
         guard index[tree] != nil, !mutation.isOn(.skipsRepair) else { return [] }
         return fetches.need(tree, isNeeded: false, peers: peers)
@@ -349,7 +350,7 @@ package struct TreeService: Sendable {
         case .client(let request): return [.replyHolders(request, holders)]
         case .submission(let request): return [.inputsCopied(request, copies: holders.count)]
         case .fetch(let tried) where holders.isEmpty && stored.damaged.contains(tree):
-            // Another damaged copy probably has the blobs missing here.
+            // No intact copy exists, but another damaged one probably has the missing blobs.
             return search([tree.damagedName], for: .mending, excluding: tried, at: now)
         case .fetch: return fetches.found(holders.filter(peers.contains), of: tree, peers: peers)
         case .mending:

@@ -12,7 +12,7 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
     package var failedOn: String?
     /// Why no more chunks start, if the array was stopped before its last one.
     package var stopReason: String?
-    /// The earlier arrays whose complete members' files this retry reuses, oldest first.
+    /// For a retry, the earlier arrays whose successful results it reuses, oldest first.
     package var retryOf: [String]?
     /// How many members of the original array are neither complete nor retried, if any.
     package var omittedMembers: Int?

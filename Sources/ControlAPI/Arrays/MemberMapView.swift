@@ -1,10 +1,10 @@
-/// The reply to `GET /v1/tasks/{id}/members`: an array's members, counted by state in equal cells.
+/// The reply to `GET /v1/tasks/{id}/members`: state counts for equal groups (cells) of members.
 package struct MemberMapView: Codable, Hashable, Sendable {
     /// How many members the array has.
     package let members: Int
-    /// The first position that the cells cover, from 0.
+    /// The position in the array of the first member covered, from 0.
     package let from: Int
-    /// The position after the last one.
+    /// The position after the last member covered.
     package let to: Int
     /// How many members a cell has; the last one may have fewer.
     package let cellSize: Int

@@ -1,9 +1,9 @@
 import Model
 
 extension TaskCause {
-    /// Parses causes from the reason text of task records, and of nodes before 0.5.0.
+    /// Parses causes from a reason text, as in task records and replies of nodes before 0.5.0.
     ///
-    /// The result is `nil` if there is no text.
+    /// Returns `nil` if there is no text.
     package static func all(in reason: String, exitCode: Int32?, waitsFor: String? = nil) -> [Self]?
     {
         guard !reason.isEmpty || waitsFor != nil else { return nil }

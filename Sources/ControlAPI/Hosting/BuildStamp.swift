@@ -7,7 +7,7 @@ package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible 
     /// How many hash characters a build's name shows.
     private static let hashSizeShown = 12
 
-    /// A build of which only the version is known; no build of that version is older.
+    /// A build with only a version, which sorts before that version's other builds.
     package init(version: String) { (self.version, time, hash) = (version, 0, "") }
 
     /// Parses a `BUILD` line, or a bare version.
@@ -28,7 +28,7 @@ package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible 
         hash.isEmpty ? version : "\(version)-\(hash.prefix(Self.hashSizeShown))"
     }
 
-    /// Compares versions, then commit times; two builds of one commit may replace each other.
+    /// Compares versions, then commit times; builds of one commit are equally old.
     package func isOlder(than other: BuildStamp) -> Bool {
         order.lexicographicallyPrecedes(other.order)
     }

@@ -5,13 +5,13 @@ package typealias HostOptions = [String: [String]]
 
 /// A request from `client cluster` to its agent, `daemon host`; answered by a `HostReply`.
 ///
-/// `status` and `down` may reach another build's agent: add only cases and optional fields.
+/// Add only cases and optional fields: `status` and `down` may talk to an agent of another build.
 package enum HostRequest: Codable, Sendable {
     /// Validates an option, skipping machine-specific checks.
     case check(option: String, values: [String])
-    /// Locks the node against other runs until the agent exits.
+    /// Locks out other `client cluster` commands until the agent exits.
     case lock
-    /// Reports the node's state and the effect of these options, which later requests use.
+    /// Reports the node's state and what these options would change; later requests apply them.
     case inspect(HostOptions)
     /// Makes a short-lived join token for `count` nodes.
     case invite(count: Int)
@@ -25,7 +25,7 @@ package enum HostRequest: Codable, Sendable {
     case stop(leaves: Bool, losesTasks: Bool)
     /// Deletes a stopped node's data, options and service.
     case delete
-    /// Describes root's node as far as a user without sudo can see it.
+    /// Describes a node that runs as root, as far as is possible without sudo.
     case observe
     /// Connects to these addresses.
     case dial([String])
@@ -39,7 +39,7 @@ package enum HostEntry: Codable, Equatable, Sendable {
     case found
     /// Joins through a member.
     case join(seed: String, token: String)
-    /// Restarts as a member; with `needsQuorum`, healthy only once it reaches the lock.
+    /// Restarts as a member; with `needsQuorum`, the start must also reach the lock.
     case resume(needsQuorum: Bool)
 }
 
@@ -56,7 +56,7 @@ package struct HostReply: Codable, Sendable {
     /// Notes on what the request replaced, dropped or kept.
     package var notes: [String] = []
 
-    /// Makes a reply that says "done".
+    /// Makes an empty reply, which means success.
     package init() {}
 }
 
@@ -70,7 +70,7 @@ package struct HostReport: Codable, Sendable {
     package var dataDirectory = ""
     /// The machine's hostname.
     package var hostName = ""
-    /// Other nodes whose data is visible here (a shared home), by host or else directory.
+    /// The hosts (or directories) of other nodes whose data is visible here in a shared home.
     package var otherNodes: [String] = []
     /// The newest build that has opened the data.
     package var build: BuildStamp?
@@ -102,7 +102,7 @@ package struct HostReport: Codable, Sendable {
     /// The host's IPv4 addresses.
     package var addresses: [String]?
 
-    /// The port probed to check that ranks' ports are open.
+    /// The port that is probed to check that the firewall lets ranks connect.
     package static let rankPort: UInt16 = 29_999
 
     /// Makes the report of an empty host.

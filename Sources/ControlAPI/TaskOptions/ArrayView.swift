@@ -34,7 +34,7 @@ package struct ArrayView: Codable, Hashable, Sendable {
         self.maxFailures = maxFailures
     }
 
-    /// Shows an array without the digest, which would give access to all entries.
+    /// Converts an array for display, without the digest that would give access to all entries.
     init(_ array: ArraySpec) {
         self.init(
             indices: array.indices.description, entries: array.entries.map { TreeView($0) },
@@ -98,7 +98,7 @@ extension ArrayView: KnownFields {
 }
 
 extension OptionType<ArrayView, ArraySpec> {
-    /// A JSON object that `client run` builds from several flags.
+    /// The `array` option, a JSON object that `client run` builds from several flags.
     static let array = Self(
         schema: [##""$ref": "#/components/schemas/ArraySpec""##],
         parse: { ArrayView(indices: $0[0]) }, format: { _ in [] },

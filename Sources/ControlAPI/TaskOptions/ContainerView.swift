@@ -109,7 +109,7 @@ package struct ContainerView: Hashable, Sendable {
 // MARK: Types that only these options use
 
 extension OptionType<String, String> {
-    /// `USER[:GROUP]`; `ExecRequest` takes the same.
+    /// `USER[:GROUP]`, as also in `ExecRequest`.
     static let user = text.requiring(
         { text in
             let parts = text.split(separator: ":", omittingEmptySubsequences: false)

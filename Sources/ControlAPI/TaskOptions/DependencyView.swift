@@ -16,7 +16,7 @@ package struct DependencyView: Codable, Hashable, Sendable {
         self.upload = upload
     }
 
-    /// Shows a dependency.
+    /// Converts a dependency for display.
     init(_ dependency: Dependency) {
         self.init(
             task: "\(dependency.parent)", condition: dependency.condition.name,
@@ -46,7 +46,7 @@ package struct DependencyStatusView: Codable, Hashable, Sendable {
     package var upload: String?
     /// The parent's state; absent when this node does not know the parent.
     package var state: RunState?
-    /// Whether the parent's end lets the task start.
+    /// Whether the parent has met the condition.
     package var met: Bool
     /// The parent's name, if it has one.
     package var name: String?

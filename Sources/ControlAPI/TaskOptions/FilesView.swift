@@ -6,7 +6,7 @@ package struct FilesView: Codable, Hashable, Sendable {
     package var inputs: TreeView?
     /// Glob patterns, relative to `/work`, of the files to keep; absent for all new and changed ones.
     package var download: [String]?
-    /// A file among the inputs that runs if the container does not have the task's command.
+    /// The uploaded program to run if the container lacks the task's command.
     package var program: String?
 
     /// Makes a view.
@@ -16,7 +16,7 @@ package struct FilesView: Codable, Hashable, Sendable {
         self.program = program
     }
 
-    /// Shows a task's files without the digest, which would give access to the inputs.
+    /// Converts a task's files for display, without the digest that would give access to inputs.
     init(_ files: TaskFiles) {
         inputs = files.inputs.map { TreeView($0) }
         inputs?.digest = nil
@@ -65,7 +65,7 @@ extension TreeView: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["digest", "size_bytes", "entries"] }
 
-    /// Shows a tree with its digest.
+    /// Converts a tree for display, with its digest.
     package init(_ tree: FileTree) {
         self.init(
             digest: tree.digest.description, sizeBytes: tree.sizeBytes, entries: tree.entryCount)

@@ -1,7 +1,7 @@
 import Model
 
 extension Quantities {
-    /// The most of one resource that a task requests, or a node offers.
+    /// The largest count of one resource for a task or a node.
     package static let resourceCountMax: UInt32 = 1_000_000_000
 
     /// Reserved resource names, and the option to use for each.
@@ -89,7 +89,7 @@ extension TaskSpec {
         set { resources.counts[ResourceCounts.gpu] = newValue }
     }
 
-    /// The `resources` option; it can set GPUs, but never shows or clears them.
+    /// The value of `resources`; setting it can add GPUs, but reading omits them.
     var otherCounts: ResourceCounts {
         get { resources.counts.left(after: ResourceCounts([ResourceCounts.gpu: .max])) }
         set {
@@ -101,7 +101,7 @@ extension TaskSpec {
 }
 
 extension SpecView {
-    /// Checks that `gpus` and `resources` agree, and fit a spec together.
+    /// Checks that `gpus` and `resources` agree, and stay within a spec's limits.
     func checkCounts(in spec: TaskSpec) throws(InvalidInput) {
         let listed = try (resources ?? []).map(Quantities.resource)
         if let gpus, let other = listed.first(where: { $0.name == ResourceCounts.gpu }),

@@ -14,7 +14,7 @@ struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
     var apiNote = ""
     /// Converts the values that were given for the flag: one, several for a list, none for a switch.
     var parse: @Sendable ([String]) throws(InvalidInput) -> JSON
-    /// The words after each occurrence of the flag.
+    /// Converts a value to arguments, one list per occurrence of the flag.
     var format: @Sendable (JSON) -> [[String]]
     /// Validates a JSON value and converts it for a spec.
     var read: @Sendable (JSON) throws(InvalidInput) -> Value
@@ -59,7 +59,7 @@ extension OptionType<String, String> {
         schema: [#""type": "string""#], parse: { $0[0] }, format: { [[$0]] }, read: { $0 },
         show: { $0 })
 
-    /// Text of the length that a spec can hold.
+    /// Text limited to a spec's maximum length.
     static let specText = text.accepting("maxLength", TaskSpec.textSizeBytesMax)
 
     static let absolutePath = specText.accepting(pattern: "^/").requiring(

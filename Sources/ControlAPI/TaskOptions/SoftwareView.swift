@@ -147,7 +147,7 @@ extension OptionType<SoftwareView, TaskSoftware> {
         read: { (view) throws(InvalidInput) in try view.software() },
         show: { software in
             var view = SoftwareView(software)
-            // A digest would give access to the folder.
+            // Hide the digests, which would give access to the folders.
             for index in view.folders.indices { view.folders[index].tree.digest = nil }
             return view
         }

@@ -120,7 +120,7 @@ extension String {
 extension OptionType<String, String> {
     /// The longest path component, as in Linux.
     private static let nameSizeBytesMax = 255
-    /// The most path components; leaves depth in a tree for the folder's contents.
+    /// The most path components, low enough that the folder's contents still fit in a tree.
     private static let depthMax = 64
 
     /// A relative path, or one under `/work`; the spec stores it normalised.

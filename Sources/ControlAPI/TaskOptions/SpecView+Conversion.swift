@@ -1,10 +1,10 @@
 package import Model
 
 extension SpecView {
-    /// Shows a spec, including the defaults that apply to it.
+    /// Converts a spec for display, with its defaults filled in.
     ///
-    /// `spec()` restores the same spec, except for the digest that its image name was resolved to.
-    /// It fails for a task with inputs, software or entries, whose digests are not shown.
+    /// `spec()` reverses this, but loses the image's resolved digest. It fails for a task with
+    /// inputs, software or entries, whose digests are hidden.
     package init(_ spec: TaskSpec) {
         self.init(command: spec.command)
         for option in TaskOption.all { option.show(spec, &self) }
@@ -42,9 +42,9 @@ extension SpecView {
         return spec
     }
 
-    /// Removes the limits that `unnamedLimits` lists and that still have their default.
+    /// Unsets the limits in `unnamedLimits` that still have their default value.
     ///
-    /// If a user edits a listed limit in a view read from the API, the edited value wins.
+    /// So a limit that a user edited in a view from the API is kept.
     private func withoutDefaultLimits() -> SpecView {
         let listed = unnamedLimits ?? []
         let defaults = Resources.defaultRequest

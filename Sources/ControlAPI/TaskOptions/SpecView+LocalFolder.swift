@@ -1,6 +1,6 @@
 import Model
 
-/// The options that tie a task to the folder and the shell that it was sent from.
+/// The options that record the folder and shell a task was sent from.
 extension SpecView {
     static let localFolderOptions: [TaskOption] = [
         TaskOption(

@@ -1,6 +1,6 @@
 import Model
 
-/// The options that decide where in the queue a task stands, and what it waits for.
+/// The options for a task's queue position and start conditions.
 extension SpecView {
     static let queueOptions: [TaskOption] = [
         TaskOption(

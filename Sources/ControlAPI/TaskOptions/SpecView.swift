@@ -48,7 +48,7 @@ package struct SpecView: Hashable, Sendable {
     package var graceSeconds: Double?
     /// Labels that a node must have.
     package var constraints: [String]?
-    /// What the task finds in `/work`, and what is kept of that folder.
+    /// The task's inputs in `/work`, and which outputs are kept.
     package var files: FilesView?
     /// The paths of the submitter's folder that was sent as `/work`.
     package var localPaths: [String]?
@@ -66,7 +66,7 @@ package struct SpecView: Hashable, Sendable {
     package var indexArgument: Bool?
     /// Whether `{}` is also replaced inside words.
     package var replaceInWords: Bool?
-    /// The `NAME=VALUES` whose combinations an array runs.
+    /// The `NAME=VALUES` lists; an array runs each combination.
     package var grid: [String]?
     /// The folder of `/work` that is stored, and put back for the next attempt.
     package var checkpoint: String?
@@ -80,7 +80,7 @@ package struct SpecView: Hashable, Sendable {
     package var software: SoftwareView?
     /// The members and limits, if the task is an array.
     package var array: ArrayView?
-    /// The tasks that it waits for.
+    /// The tasks that this task waits for.
     package var dependencies: [DependencyView]?
     /// On how many nodes the task runs at once.
     package var nodes: UInt32?
@@ -247,7 +247,7 @@ extension TaskSpec {
 }
 
 extension OptionType where JSON == [String] {
-    /// A list of the length that a spec can hold.
+    /// A list limited to a spec's maximum length.
     static func specList<Element>(of element: OptionType<String, Element>) -> Self
     where Value == [Element] {
         list(of: element).accepting("maxItems", TaskSpec.listCountMax)
@@ -282,7 +282,7 @@ extension OptionType<[String], [String]> {
 }
 
 extension OptionType<TerminalView, TerminalSize> {
-    /// The flag asks for 24 rows and 80 columns; a client at a terminal replaces that size with its own.
+    /// The flag gives 24 rows by 80 columns; a client at a terminal uses its real size.
     fileprivate static let terminal = Self(
         schema: [##""$ref": "#/components/schemas/Terminal""##],
         parse: { _ in TerminalView(rows: 24, columns: 80) }, format: { _ in [[]] },

@@ -11,7 +11,7 @@ import Model
 package struct LiveSync: Sendable {
     /// The pause between two polls of the task.
     private static let pause: Duration = .seconds(2)
-    /// The further pause after a download has failed.
+    /// The extra pause after a failed download.
     private static let backoff: Duration = .seconds(10)
 
     private let files: LiveSyncFiles
@@ -40,11 +40,11 @@ package struct LiveSync: Sendable {
         }
     }
 
-    /// Syncs an ended task's last changes that the download of its outputs would miss.
+    /// Syncs the changes that an ended task's outputs do not carry, such as removed files.
     ///
     /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func finish(_ ended: TaskView) async -> Int32? {
-        // A short last attempt may have come and gone between two polls.
+        // The last attempt may have started and ended between two polls.
         if ended.attempts.count > 1, let whole = try? await api.connection.task(ended.id) {
             await StoppedAttempts(api: api, task: whole).unfinished().forEach(files.tell)
         }
@@ -58,7 +58,7 @@ package struct LiveSync: Sendable {
         return hasOutputs ? nil : failure.code
     }
 
-    /// Downloads the task's newest checkpoint, unless that has come back already.
+    /// Downloads the task's newest checkpoint, unless it is already merged.
     func update(to task: TaskView, onlyWithdraws: Bool = false) async -> ClientFailure? {
         files.heedAttempts(of: task)
         guard let newest = task.checkpoint, files.lacks(newest), !(onlyWithdraws && files.isEmpty)

@@ -3,9 +3,7 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// The state that the rounds of live sync and the task's last download share.
-///
-/// These downloads never overlap.
+/// State shared by live sync and the task's final download, which never run at once.
 final class LiveSyncFiles: @unchecked Sendable {
     private(set) var local: LocalMerge
     private var history = MergeHistory()
@@ -16,16 +14,18 @@ final class LiveSyncFiles: @unchecked Sendable {
     private let patterns: [String]
     private let namedFolders: [TreePath]
     private let records: UploadCacheFolder?
-    /// The newest checkpoint that has come back.
+    /// The newest checkpoint downloaded so far.
     private var merged: CheckpointView?
     /// The token of the latest attempt whose start is known.
     private var attempt: String?
     private var isFailing = false
     private var toldAttempts: Set<Int?> = []
-    /// The conflicts that were reported; at most one for each file that was saved beside a local one.
+    /// The conflicts already reported, at most one per file.
     private var conflicts: Set<MergeConflict> = []
 
-    /// `folder` was sent as `inputs`; `patterns` are from `--download`, `namedFolders` from `--checkpoint`.
+    /// `inputs` is the tree that was uploaded from `folder`.
+    ///
+    /// `patterns` come from `--download`, and `namedFolders` from `--checkpoint`.
     init(
         of task: String, in folder: String = ".", inputs: TreeView? = nil, patterns: [String],
         namedFolders: [String],
@@ -37,7 +37,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         local = LocalMerge(of: task, records: records)
     }
 
-    /// Whether nothing has come back yet.
+    /// Whether no file has been synced yet.
     var isEmpty: Bool { history.isEmpty }
 
     func lacks(_ checkpoint: CheckpointView) -> Bool { checkpoint.files != merged?.files }
@@ -48,8 +48,9 @@ final class LiveSyncFiles: @unchecked Sendable {
         return !isFailing
     }
 
-    /// Treats the synced files as the user's own once an attempt resumes from an older checkpoint,
-    /// since that attempt lacks their changes.
+    /// Resets the sync history if an attempt resumed from a checkpoint older than the synced files.
+    ///
+    /// That attempt lacks their changes, so they then count as the user's own.
     func heedAttempts(of view: TaskView) {
         guard let latest = view.attempts.last(where: { $0.began != nil }), latest.token != attempt
         else { return }
@@ -74,7 +75,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         tell(StoppedAttempts.Finding(text: text, attempt: attempt.attempt))
     }
 
-    /// Says what an attempt has left unfinished, unless that was said.
+    /// Prints a notice of an attempt's unfinished files, only once.
     func tell(_ finding: StoppedAttempts.Finding) {
         if toldAttempts.insert(finding.attempt).inserted { Output.error(finding.line(of: task)) }
     }
@@ -84,7 +85,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         _ options: inout MergeOptions, to manifest: TreeManifest, _ source: BlobDownloader,
         of view: TaskView
     ) throws -> UInt64 {
-        // The node has applied the patterns to the outputs, and added the targets of links.
+        // Outputs need no filter: the node applied the patterns, and added link targets.
         let isOutputs = try view.outputs?.files?.tree().digest == manifest.tree.digest
         let globs = isOutputs || patterns.isEmpty ? nil : try DownloadGlobs(patterns)
         let (isExcluded, isBackdated) = (options.isExcluded, options.editNanoseconds != nil)
@@ -96,7 +97,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         }
         options.history = history
         options.note = { [note = options.note] in
-            // Every merge finds the same untouched folders, so only the last reports them.
+            // Report untouched folders only in the last merge, since all find the same.
             if case .untouched = $0, !view.isTerminal { return }
             note($0)
         }
@@ -104,10 +105,11 @@ final class LiveSyncFiles: @unchecked Sendable {
         return changes.sizeBytes
     }
 
-    /// Whether a conflict is not yet reported; it recurs with every save.
+    /// Whether a conflict is new; every save of the file repeats it.
     func isNews(_ conflict: MergeConflict) -> Bool { conflicts.insert(conflict).inserted }
 
-    /// Undoes the sync of files that the task has removed: restores the sent version, or removes them; blocks.
+    /// For each synced file that the task deleted, restores the uploaded version or removes it;
+    /// blocks.
     func withdraw(
         missingFrom manifest: TreeManifest, _ source: BlobDownloader, _ reader: PartReader
     ) throws {
@@ -115,7 +117,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         guard !gone.isEmpty else { return }
         let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
         let options = local.options(for: selection, into: folder, hasEnded: false)
-        // Old files in checkpoint folders are deleted, not kept: they would fill the disk.
+        // Delete old files in checkpoint folders outright: backups would fill the disk.
         func isNamed(_ path: TreePath) -> Bool { namedFolders.contains { $0.contains(path) } }
         let ours = gone.filter { !isNamed($0) && history.isUnchanged($0, in: folder, options) }
         let restored = try restoreSent(among: Set(ours), options, reader)
@@ -128,7 +130,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         }
     }
 
-    /// Restores the sent version of each path that has one; returns those paths and their folders.
+    /// Restores the uploaded version of each path that has one; returns them and their folders.
     private func restoreSent(
         among paths: Set<TreePath>, _ options: MergeOptions, _ reader: PartReader
     ) throws -> Set<TreePath> {

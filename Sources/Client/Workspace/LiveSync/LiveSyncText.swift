@@ -2,7 +2,6 @@ package import ControlAPI
 
 /// Messages about live sync; they avoid the word "checkpoint", which the user has not asked for.
 enum LiveSyncText {
-    /// Where an attempt began.
     static func start(_ began: AttemptStartView) -> String {
         let place =
             began.checkpoint.map { "with the files as saved at \(ClockZone.local.text($0))" }

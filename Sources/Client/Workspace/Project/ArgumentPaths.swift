@@ -8,11 +8,11 @@ struct ArgumentPaths: Sendable {
     let visible: VisiblePaths
     let plan: UploadPlan
     let home: String?
-    /// The values of the user's own variables, and of a grid.
+    /// The values of the user's variables and of `--grid`.
     let values: [String]
 
     private static let shownMax = 3
-    /// How many parts of a command are looked at.
+    /// The most `parts` of a command that are checked.
     private static let partCountMax = 10_000
 
     /// The possible paths in a command: arguments, option values, and words of inline scripts.
@@ -31,7 +31,7 @@ struct ArgumentPaths: Sendable {
         return Array(parts.prefix(partCountMax)).filter { !$0.isEmpty }.distinct
     }
 
-    /// The lines for the user, once the project has been walked.
+    /// The warnings; read this after the project has been walked.
     var lines: [String] {
         let exclusions = plan.exclusions.filter { $0.value == .rule }
         var (lines, options, typed) = ([String](), [String](), TypedCommand.current)
@@ -65,7 +65,7 @@ struct ArgumentPaths: Sendable {
             options.append(option)
             if cure.spelling != path { typed = nil }
         }
-        // A variable may also name the task's own scratch space, or a list.
+        // Skip lists, and paths in /tmp, which the task may use as scratch space.
         for path in values.prefix(Self.partCountMax).map(VisiblePaths.path)
         where !path.contains(":") && (!path.lies(in: "/tmp") || home.map(path.lies) == true) {
             guard let cure = cure(forOutside: path) else { continue }
@@ -95,7 +95,7 @@ struct ArgumentPaths: Sendable {
         let isPattern = name.contains(where: "*?".contains)
         let isEmpty = LocalPath(real).type == S_IFDIR && LocalPath(real).entries.isEmpty
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
-            // The suggested name must not overwrite a file, whatever fills a placeholder.
+            // Suggest a name that matches no existing file, however `{}` is filled in.
             let taken = Files.names(in: visible.project.folder)
             let free = ([name] + (1...9).map { "out\($0)-\(name)" }).first { candidate in
                 !taken.contains { $0.hasPrefix(candidate.prefix { $0 != "{" }) }

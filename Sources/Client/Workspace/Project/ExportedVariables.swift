@@ -19,13 +19,13 @@ struct ExportedVariables: Sendable {
 
     /// The `KEY=VALUE` settings, in order.
     private(set) var settings: [String] = []
-    /// The withheld variables, in order, excluding those that only describe the login.
+    /// The withheld variables, except those of the login session.
     private(set) var staying: [(name: String, cause: Cause)] = []
 
     private let shell: [String: String]
 
     private static let valueSizeBytesMax = 32 << 10
-    /// The causes for which `--env` is suggested.
+    /// The causes of withholding for which the warning suggests `--env`.
     private static let sendable: [Cause] = [.secret, .hardware, .network, .function, .image]
     private static let shownMax = 8
     /// Login, desktop and version-manager variables, and those that `ShellVariables` sets.
@@ -42,7 +42,7 @@ struct ExportedVariables: Sendable {
         "PYENV_", "SSH_", "SUDO_", "TMUX", "VSCODE_", "XDG_",
     ]
 
-    /// Chooses among a shell's variables, except the `names` that are set otherwise.
+    /// Selects the shell variables to send, except the already set `names`.
     init(
         of shell: [String: String], except names: Set<String>, _ visible: VisiblePaths,
         hasOwnRoot: Bool
@@ -64,7 +64,7 @@ struct ExportedVariables: Sendable {
             }
         }
         guard !hasOwnRoot, !names.contains("PATH"), let path = shell["PATH"] else { return }
-        // Use the task's paths: the node searches PATH before it links the project's local path.
+        // Translate PATH: the node searches it before linking the local path to /work.
         let kept = path.fields(separatedBy: ":").filter { visible.missing($0) == nil }
             .map { $0.isAbsolutePath ? visible.project.place(of: $0) : $0 }
         settings.append(
@@ -73,12 +73,14 @@ struct ExportedVariables: Sendable {
                     separator: ":"))
     }
 
-    /// Warns of withheld and localhost variables: always if code uses them, else once per value.
+    /// Warns of variables that are withheld or point to localhost.
+    ///
+    /// It warns once per value, or on every run if the project's code uses the variable.
     func notices(in project: Project, isMentioned: (String) -> Bool) -> [String] {
         let local = settings.compactMap(\.keyAndValue).filter { setting in
             ["://localhost", "://127."].contains { setting.value.contains($0) }
         }.map(\.key)
-        // Two bytes of a hash tell most values apart, and give no secret away.
+        // Two bytes of hash detect most changed values, and leak no secret.
         func key(_ name: String) -> String {
             project.key(for: name) + project.key(for: shell[name] ?? "").prefix(4)
         }
@@ -94,7 +96,7 @@ struct ExportedVariables: Sendable {
             }
     }
 
-    /// The settings that the user may have typed, since the shell did not start with them.
+    /// The variables that the user probably set by hand: the shell started without them.
     func typedSettings(isMentioned: (String) -> Bool) -> [String] {
         let inherited = Set((Files.read("/proc/\(getppid())/environ") ?? []).split(separator: 0))
         let new = settings.filter {

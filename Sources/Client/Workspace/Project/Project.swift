@@ -15,7 +15,7 @@ package struct Project: Sendable {
 
     /// Creates a project rooted at the current folder.
     ///
-    /// - Throws: `ClientFailure` for a folder that holds much more than a project.
+    /// - Throws: `ClientFailure` if the folder is too broad to be a project.
     package init() throws {
         try self.init(top: LocalPath(".").resolved ?? "/", folder: nil)
     }
@@ -33,9 +33,9 @@ package struct Project: Sendable {
         }
     }
 
-    /// The project around the current folder; a client inside a task has none.
+    /// Finds the project that contains the current folder; always `nil` inside a task.
     ///
-    /// - Throws: `ClientFailure` that names the line of a mistake in its file.
+    /// - Throws: `ClientFailure` with the invalid line of `magpie.toml`.
     package static func find() throws -> Project? {
         let variables = ProcessInfo.processInfo.environment
         guard variables["MAGPIE_TASK_ID"] == nil, !Files.exists(TaskClient.folder),
@@ -62,7 +62,7 @@ package struct Project: Sendable {
     /// The path of `magpie.toml`, relative to the current folder.
     package var path: String { way(to: ProjectFile.name) }
 
-    /// The top of the Git repository of which the project is only a part.
+    /// The root of a larger Git repository that contains the project.
     var outerRepository: String? {
         let repository = LocalPath(top).ancestry.first { Files.exists("\($0)/.git") }
         return repository == top ? nil : repository
@@ -101,7 +101,7 @@ package struct Project: Sendable {
                     "\(path) gives tasks \(paths.map(Shell.quoted).joined(separator: ", ")), outside the "
                     + "project; if you want that, run once: client init --confirm")
         }
-        // The task's copy of .git lacks some local settings.
+        // Never download .git: the task's copy lacks some local settings.
         guard !files.download.contains(where: { $0.lies(in: "\(TaskFiles.directory)/.git") }) else {
             throw ClientFailure(
                 run:
@@ -116,7 +116,7 @@ package struct Project: Sendable {
         (files.here, files.project) = (true, self)
         try file.fill(&spec)
         if folder != top, spec.workdir == nil { spec.workdir = place(of: ".") }
-        // A space in the project's path would stop `{}` from being replaced in "$PWD/{}".
+        // `{}` is not replaced in words with spaces, so turn "$PWD/{}" into "/work/{}".
         if top.contains(where: \.isWhitespace) {
             spec.command = spec.command.map {
                 $0.contains(ArrayEntries.placeholder)
@@ -131,7 +131,7 @@ package struct Project: Sendable {
 
     // MARK: Confirmations
 
-    /// The paths outside the project that `magpie.toml` names, and the user has not confirmed here.
+    /// The outside paths in `magpie.toml` that the user has not confirmed for this checkout.
     package var unconfirmedPaths: [String] {
         let local = (file.installed + file.uploads.map(\.path)).map { LocalPath($0).destination }
         let paths = local.filter { !$0.lies(in: top) } + (file.options["volume"] ?? [])

@@ -3,13 +3,13 @@ import ControlAPI
 import Glibc
 import OperatingSystem
 
-/// Searches a project's usual places of source code, for the variables and paths that it reads.
+/// Searches a project's source code for the variables and paths that it reads.
 enum ProjectCode {
     private static let endings = [".py", ".sh", ".R", ".jl", ".js", ".smk", ".yaml", "akefile"]
     private static let folders: Set = [
         "R", "conf", "config", "configs", "lib", "scripts", "src", "utils",
     ]
-    /// How many entries are looked at, and how much is read in all.
+    /// Limits on the directory entries visited and the bytes read.
     private static let entryCountMax = 2_000
     private static let sizeBytesMax = 2 << 20
 

@@ -14,7 +14,7 @@ package struct ProjectFile: Sendable {
     package private(set) var options: [String: [String]] = [:]
     /// The items of `env`: `NAME` or `NAME=VALUE`.
     package private(set) var variables: [String] = []
-    /// The absolute paths of `with`.
+    /// The absolute paths in the `with` key.
     private(set) var installed: [String] = []
     private(set) var uploads: [PackSource] = []
 

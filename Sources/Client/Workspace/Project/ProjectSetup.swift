@@ -16,12 +16,12 @@ package struct ProjectSetup {
         let sources, excluded: [String]
     }
 
-    /// The project around the current folder, or else a new one.
+    /// The project that contains the current folder, or a new one.
     package let project: Project
     /// Whether `magpie.toml` does not exist yet.
     package let isNew: Bool
 
-    /// Folders of experiment trackers that name each run uniquely, and read no earlier run.
+    /// Experiment trackers' output folders, which new runs neither read nor overwrite.
     static let trackers = ["wandb", ".neptune", ".cometml-runs", "swanlog"]
 
     /// Finds or plans the project; writes nothing.
@@ -30,7 +30,7 @@ package struct ProjectSetup {
         (project, isNew) = (try found ?? Project(), found == nil)
     }
 
-    /// Writes the file with the defaults that suit these nodes, and excludes the trackers' folders.
+    /// Writes `magpie.toml` with defaults for these nodes, and excludes `trackers`.
     package func create(for nodes: [NodeView]) throws {
         let workers = nodes.filter { $0.state.isMember && $0.outbound != nil }
         func line(_ text: String, if isWanted: Bool) -> String { isWanted ? text : "# \(text)" }

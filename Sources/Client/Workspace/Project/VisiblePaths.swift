@@ -8,7 +8,7 @@ struct VisiblePaths: Sendable {
     private let software: SoftwarePlan?
     /// The task's own folders and mounts.
     private let provided: [String]
-    /// With an image, an absolute path outside the user's home is taken to be the image's.
+    /// For a task with an image, the user's home: paths outside it are assumed to be in the image.
     private let onlyBelow: String?
 
     init(
@@ -37,7 +37,7 @@ struct VisiblePaths: Sendable {
         guard path.text.isAbsolutePath else {
             return project.place(of: path.text).isAbsolutePath ? nil : path.destination
         }
-        // Patterns and URL paths also begin with a slash.
+        // A pattern or URL path also starts with a slash, so the top folder must exist.
         guard LocalPath("/\(first)").type != nil, path.normalized != "/tmp",
             !(provided + [project.top]).contains(where: path.normalized.lies),
             onlyBelow.map(path.normalized.lies) != false,

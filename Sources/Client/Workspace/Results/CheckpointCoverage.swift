@@ -4,13 +4,13 @@ import Model
 
 /// The paths that a task's checkpoints carry from one attempt to the next.
 ///
-/// `--checkpoint .` covers all but ignored paths. The ignore rules are not available here, so a
-/// path that the newest checkpoint lacks counts as deleted (and so covered), unless the trees show
-/// that its folder has ignored files or may itself be ignored.
+/// `--checkpoint .` covers all but ignored paths, but the ignore rules are unknown here. So a path
+/// missing from the checkpoint counts as covered (the task deleted it), unless its folder has
+/// ignored files or may itself be ignored.
 struct CheckpointCoverage {
     private let folders: [TreePath]
     private var saved: Set<TreePath> = []
-    /// The folders with output files that the checkpoint lacks, so were ignored.
+    /// The folders with ignored files: outputs that the checkpoint lacks.
     private var ignoring: Set<ArraySlice<UInt8>> = []
 
     /// Reads the trees only for `--checkpoint .`; blocks.

@@ -67,7 +67,7 @@ extension TaskView {
 }
 
 extension RemarkView {
-    /// Whether an attached run prints the remark; its download already reports the rest.
+    /// Whether an attached run prints the remark; false if its download reports the same.
     fileprivate func isNews(hasFiles: Bool) -> Bool {
         switch OutputRemark.Cause(rawValue: cause) {
         case .deletedInputs: false

@@ -10,7 +10,7 @@ struct FolderSnapshots {
     private let path: String
     private let connection: Connection
 
-    /// How long a failed snapshot is retried: a task that is ending stores its outputs first.
+    /// How long a failed snapshot is retried, since an ending task may be storing its outputs.
     private static let endingMax: Duration = .seconds(20)
 
     init(of task: String, path: String, _ connection: Connection) {
@@ -36,14 +36,14 @@ struct FolderSnapshots {
                 }
                 if mayBeEnding, ContinuousClock.now - begin < Self.endingMax { continue }
                 guard part.writer == .task else { return lacking(part, error.message, error) }
-                // The node may be down; the caller then uses the checkpoint of all of `/work`.
+                // The node may be down; the caller can fall back on a checkpoint of all `/work`.
                 guard mayBeEnding, now.checkpoint?.coversWork == true else { throw error }
                 return part
             }
         }
     }
 
-    /// Fills an unstored part with a snapshot of its folder; returns other parts unchanged.
+    /// Snapshots the folder of a part whose files were not stored; other parts are unchanged.
     func borrowing(_ part: ResultPart) async throws -> ResultPart {
         guard let outputs = part.unstored else { return part }
         if let kept = outputs.kept, !kept.isThere {
@@ -76,7 +76,7 @@ struct FolderSnapshots {
         return part
     }
 
-    /// The part for a failed snapshot of a rank or chunk; a missing `path` is not a loss.
+    /// A part that records why a snapshot failed; a `path` that does not exist is no error.
     private func lacking(_ part: ResultPart, _ cause: String, _ error: ServerError?) -> ResultPart {
         let isAbsent = error?.code == .notFound && !path.isEmpty
         return ResultPart(writer: part.writer, loss: isAbsent ? nil : cause)

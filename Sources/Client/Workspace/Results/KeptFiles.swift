@@ -17,7 +17,7 @@ extension KeptFilesView {
 }
 
 extension ResultPart {
-    /// Throws if the snapshot of an unstored folder lacks files that were asked for; blocks.
+    /// Throws if a snapshot of a folder left on a node lacks requested files; blocks.
     func checkSnapshot(
         for request: FileSelection.Request, _ manifest: TreeManifest, _ source: some BlobSource
     ) throws {
@@ -56,13 +56,13 @@ extension TaskView {
         }
     }
 
-    /// The end of a message: where the unstored files are, and how to get them.
+    /// A message suffix that says where the unstored files are, and how to get them.
     package func rescueText(to folder: String = ".") -> String {
         let hint = "; to get them, run: \(FileReturn.command(for: id, to: folder))"
         if let kept = outputs?.kept {
             return "; they \(kept.whereabouts)" + (kept.isThere ? hint : "")
         }
-        // Older nodes do not report kept files; a task that filled the disk leaves none.
+        // Older nodes report no kept files, so guess; a task that filled the disk has none.
         return state == .complete || array != nil && results?.isAwaited == true ? hint : ""
     }
 }

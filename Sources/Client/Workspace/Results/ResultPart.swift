@@ -15,7 +15,7 @@ package struct ResultPart: Sendable {
 
     let writer: Writer
     var files: TreeView?
-    /// The tree that lists deleted and unchanged inputs.
+    /// The tree that lists which inputs the task deleted or left unchanged.
     var marks: TreeView?
     /// Why the writer's files are unavailable.
     var loss: String?
@@ -24,9 +24,9 @@ package struct ResultPart: Sendable {
     var unstored: OutputsView?
     /// The trees of retries, whose files replace this part's.
     var replacedBy: [BlobDigest] = []
-    /// Whether only some of the result is read, so that it must not count as fetched.
+    /// Whether this is only a subset of the result, which must then not count as fetched.
     var isExcerpt = false
-    /// Printed if any of its files are selected.
+    /// A notice to print if any of the part's files are selected.
     var notice: String?
     /// Why no node has the tree any more, if the cluster knows.
     var absence: String?
@@ -95,7 +95,7 @@ extension ResultPart {
     }
 }
 
-/// The entries of a tree that a download leaves out, because another tree has their right version.
+/// The paths that a download skips in one tree, because it takes them from another.
 struct PathOmission: Sendable {
     /// The folders that are omitted with all their contents.
     var folders: [TreePath] = []
@@ -151,7 +151,7 @@ struct MissingParts {
 }
 
 extension ChunkView {
-    /// Its members in words, such as `member 7` or `members 1-100`.
+    /// The chunk's members, such as `member 7` or `members 1-100`.
     package var members: String { Self.members(indices) }
 
     fileprivate static func members(_ indices: String) -> String {

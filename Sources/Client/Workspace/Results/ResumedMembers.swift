@@ -2,7 +2,7 @@ package import APIClient
 import Console
 package import ControlAPI
 
-/// Finds the members of an array whose outputs lack what their stopped attempts wrote.
+/// Finds array members whose outputs lack files that an earlier attempt wrote.
 package struct ResumedMembers {
     private let array: TaskView
     private let api: BlobAPI
@@ -18,7 +18,7 @@ package struct ResumedMembers {
         (self.array, self.api) = (array, api)
     }
 
-    /// Checks members that have just ended, before their earlier attempts are collected.
+    /// Checks members that have just ended, while their earlier attempts are still on record.
     package mutating func note(_ chunks: [ChunkView]) async {
         for chunk in chunks where chunk.attempt != nil && mayHaveCheckpoints {
             let id = "\(array.id)_\(chunk.indices)"

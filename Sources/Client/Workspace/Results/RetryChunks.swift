@@ -3,7 +3,7 @@ import Console
 import ControlAPI
 import Model
 
-/// The chunks that make up a retry's outputs: the earlier arrays', then its own.
+/// The chunks with a retried array's outputs: those of earlier runs, then the retry's.
 struct RetryChunks: Sendable {
     /// The chunks that have files or have lost them, in the order in which they are merged.
     private(set) var chunks: [ChunkView] = []

@@ -4,13 +4,13 @@ package import ControlAPI
 package import FileTrees
 import Model
 
-/// Finds what a task's outputs lack because an earlier attempt wrote it outside the checkpoint.
+/// Finds files that an earlier attempt wrote outside the checkpoint, and the outputs lack.
 ///
-/// An attempt that resumes has only the checkpoint, and does not do that work again.
+/// A resumed attempt gets only the checkpoint, and does not write them again.
 package struct StoppedAttempts: Sendable {
     /// The files of one attempt that the outputs lack.
     package struct Finding: Equatable, Sendable {
-        /// The description, as a complete clause.
+        /// What is missing, as a complete clause.
         package var text: String
         /// The attempt from which `client cp` can get the files; `nil` if they are gone.
         package var attempt: Int?
@@ -34,7 +34,7 @@ package struct StoppedAttempts: Sendable {
     let task: TaskView
     /// Only files at or below this path count.
     let path: TreePath
-    /// The timeout for comparing trees; later attempts are reported without file names.
+    /// The timeout for comparing trees; after it, findings omit the file names.
     let waitMax: Duration
 
     /// Creates a finder; `task` must include the outputs of all its attempts.
@@ -106,11 +106,11 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// Findings for attempts whose checkpoint was resumed, but whose other files are missing.
+    /// Findings for attempts that were resumed, and whose files outside the checkpoint are lost.
     private var losses: [Finding] {
         guard path.isRoot else { return [] }
         var findings: [Finding] = []
-        // Older nodes soon collect a member's row, and then know only its last attempt.
+        // Older nodes soon forget all but the last attempt of an array member.
         if let first = task.attempts.first, first.attempt > 1, first.outputs != nil,
             first.began.map({ $0.checkpoint != nil }) ?? (task.member != nil)
         {

@@ -13,7 +13,7 @@ struct TaskResults {
         var path = ""
         var checkpoint: String?
         var attempt, rank: Int?
-        /// The `--download` patterns of an attached run, which takes no snapshots; else `nil`.
+        /// The `--download` patterns; set only for an attached run, which takes no snapshots.
         var runPatterns: [String]?
     }
 
@@ -114,14 +114,14 @@ struct TaskResults {
     }
 
     private mutating func takeAttempt(_ number: Int) async throws {
-        // An attempt's checkpoint folder is stale, so copy it only if the path lies in it.
+        // An old attempt's checkpoint folder is stale: copy it only if the user names it.
         let path = try TreePath(choice.path)
         let stale = task.checkpointFolders.filter { !$0.contains(path) }
         for (rank, outputs) in try task.outputs(ofAttempt: number, api.connection).enumerated()
         where choice.rank ?? rank == rank {
             var part = ResultPart(task.ranks == nil ? .task : .rank(rank), outputs)
             if outputs.kept != nil {
-                // A kept folder is newer than its attempt's checkpoints, so copy all of it.
+                // A folder kept on the node is newer than the checkpoints, so copy all of it.
                 part.loss = outputs.attemptLoss
                 parts.append(try await snapshots.borrowing(part))
                 continue
@@ -166,7 +166,7 @@ struct TaskResults {
             return false
         }
         if let patterns = choice.runPatterns { return patterns.isEmpty && task.state != .complete }
-        // Under `--checkpoint .`, empty results mean that files were deleted or not requested.
+        // With `--checkpoint .`, empty outputs are valid: files were deleted or not requested.
         let isCurrent =
             checkpoint.coversWork && part.files == nil && part.loss == nil
             && (task.state == .complete || task.state == .running && part.writer != .task)
@@ -192,10 +192,10 @@ struct TaskResults {
         return "was lost before its files were stored; run it again"
     }
 
-    /// Takes the checkpoint folders from one tree, if the checkpoint merges all ranks.
+    /// For checkpoints that merge all ranks, copies their folders from the merged tree only.
     ///
-    /// A rank's own folder may have stale and half-written files. The merged folder is among rank
-    /// 0's outputs once the task has ended.
+    /// A rank's own folder may have stale or half-written files. Once the task has ended, rank 0's
+    /// outputs have the merged folder.
     private mutating func takeMergedFolders() async throws {
         guard let newest = task.checkpoint, task.setAside != nil, !task.lacksFinalCheckpoint,
             task.checkpointRemark?.cause != CheckpointRemark.Cause.rankZeroOnly.rawValue

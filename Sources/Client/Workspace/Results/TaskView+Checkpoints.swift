@@ -7,7 +7,7 @@ extension CheckpointView {
     /// The checkpoint folders; the root stands for the changes in all of `/work`.
     var paths: [TreePath] { (folders ?? [folder]).compactMap { try? TreePath($0) } }
 
-    /// Whether it was taken with `--checkpoint .`.
+    /// Whether `--checkpoint .` was used.
     var coversWork: Bool { paths.contains(.root) }
 
     /// The paths to omit from the tree: `.magpie`, which records deleted inputs.
@@ -17,18 +17,18 @@ extension CheckpointView {
 }
 
 extension TaskView {
-    /// The checkpoints and set-aside folders that `--from` can name.
+    /// The checkpoints that `--from` can name, including those set aside from automatic resuming.
     package var keptCheckpoints: [CheckpointView] {
         [checkpoint, previousCheckpoint].compactMap { $0 } + (setAside ?? [])
     }
 
-    /// The folders that its checkpoints hold whole; none with `--checkpoint .`.
+    /// The task's checkpoint folders; empty with `--checkpoint .`.
     var checkpointFolders: [TreePath] {
         guard let paths = keptCheckpoints.first?.paths else { return [] }
         return paths.contains(.root) ? [] : paths
     }
 
-    /// Whether the task completed, but its last checkpoint is behind its outputs.
+    /// Whether the task completed, but its final checkpoint was not stored.
     var lacksFinalCheckpoint: Bool { state == .complete && checkpointWarning != nil }
 
     /// The newest checkpoint, if it covers `path` and the stored outputs are not newer.
@@ -42,7 +42,7 @@ extension TaskView {
         return checkpointFolders.contains { $0.contains(path) } ? checkpoint : nil
     }
 
-    /// The checkpoint or set-aside folder that `--from` names.
+    /// The checkpoint that `--from` names.
     package func checkpoint(named name: String, _ connection: Connection) throws(ClientFailure)
         -> CheckpointView
     {

@@ -2,12 +2,12 @@ import FileTrees
 import Glibc
 import OperatingSystem
 
-/// Keeps a folder of `.pyc` files that is packed in place of an installed folder's own.
+/// Maintains a cache of `.pyc` files, which is uploaded instead of an installed folder's own.
 ///
 /// A task cannot write `.pyc` files, so it would recompile missing ones at every start. The local
 /// ones change whenever Python runs, which would make a new tree each time.
 enum Bytecode {
-    /// Copies the `.pyc` files that are valid, compiles the others, and removes what is left over.
+    /// Copies valid `.pyc` files, compiles the others, and removes stale ones.
     ///
     /// Source: PEP 552, "Deterministic pycs", for the header.
     private static let script = #"""

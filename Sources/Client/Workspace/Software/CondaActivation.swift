@@ -12,7 +12,7 @@ struct CondaActivation {
     /// The directories that the scripts add to `PATH`.
     private(set) var searchPath: [String] = []
 
-    /// Prints the variables before and after the scripts, each list with an empty entry at its end.
+    /// Prints the environment before and after activation; an empty entry ends each list.
     private static let script = #"""
         env -0; printf '\0'
         for magpie_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do

@@ -9,7 +9,7 @@ struct InterpreterReport {
         case base
         /// The executable in the base installation.
         case program
-        /// Base packages that are not on the import path.
+        /// The base installation's packages, if not on the import path.
         case unused
         /// A folder or archive of installed packages on the import path.
         case installed
@@ -76,7 +76,7 @@ struct InterpreterReport {
                     pass  # Most packages have no such files, and an import hook may raise anything.
         """#
 
-    /// R's strings cannot hold a NUL byte, so each path gets a line.
+    /// Prints R's paths, one per line, since R's strings cannot hold NUL.
     private static let rScript = #"""
         cat(paste0("\n", c("base", rep("installed", length(.libPaths()))), "=", c(R.home(), .libPaths())), "\n", sep = "")
         """#

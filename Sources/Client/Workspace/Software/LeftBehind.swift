@@ -8,13 +8,13 @@ import OperatingSystem
 
 /// Names the local file or variable that a failed task lacked, and the option that sends it.
 ///
-/// It reports only items that exist locally and that the task's last output calls not found.
+/// The item must exist locally, and appear in a "not found" error in the task's last output.
 package struct LeftBehind: Sendable {
     let plan: UploadPlan
     /// The absolute path of the folder that the task was submitted from.
     let folder: String
     let variables: [String: String]
-    /// Whether the user sent files; if not, only an environment is suggested.
+    /// Whether the user sent files; if not, hints suggest only Python environments.
     let hasFiles: Bool
     /// In a project, the variables that were sent or withheld.
     var exported: ExportedVariables?
@@ -49,7 +49,7 @@ package struct LeftBehind: Sendable {
         Output.notice(option.flatMap { TypedCommand.current?.example(adding: [$0]) })
     }
 
-    /// The hint and option for a task's output; `nanoseconds` is the Unix time of submission.
+    /// The hint for a task's output, and the option to add; `nanoseconds` is the submission time.
     func cure(for output: String, since nanoseconds: Int64) -> (text: String, option: String?)? {
         if output.contains("not a git repository"), let top = plan.project?.outerRepository {
             return (
@@ -150,7 +150,7 @@ package struct LeftBehind: Sendable {
     /// The absolute path of what was sent as `/work`.
     private var top: String { plan.project?.top ?? folder }
 
-    /// The paths on this machine that a path of the container may stand for.
+    /// The local paths that a path in the container may correspond to.
     private func localPaths(of name: String) -> [String] {
         let (path, names) = (LocalPath(name), LocalPath(name).names)
         guard name.isAbsolutePath else {
@@ -192,7 +192,7 @@ package struct LeftBehind: Sendable {
             let names = LocalPath(LocalPath(path).below(top)).namesInsideFolder ?? []
             let ways = names.indices.map { names[...$0].joined(separator: "/") }
             guard var first = ways.first(where: plan.lacks) else { return nil }
-            // An excluded folder of a project is there, but empty.
+            // Name the excluded folder itself, which the task has only as an empty one.
             if let above = try? TreePath(first).parent, plan.project != nil,
                 plan.exclusions[above] != nil
             {
@@ -203,7 +203,7 @@ package struct LeftBehind: Sendable {
             return (word, "\(isEnvironment ? "--with" : "--upload") \(word)")
         }
         var wanted = LocalPath(real).type == S_IFDIR ? path : LocalPath(path).parent.path
-        // A program in /opt needs its whole package; the node itself reports links from /usr.
+        // Skip links from /usr, which the node reports. A program in /opt needs its package.
         if real.lies(in: "/opt"), path.lies(in: "/usr") { return nil }
         if wanted.lies(in: "/opt"), LocalPath(wanted).names.count > 2,
             LocalPath(wanted).name == "bin"
@@ -228,7 +228,7 @@ package struct LeftBehind: Sendable {
         return run?.code == 0
     }
 
-    /// The Hugging Face cache; its libraries do not print the path they tried.
+    /// A hint to send the Hugging Face cache, whose path its errors do not print.
     private var modelCache: (thing: String, option: String)? {
         let caches = variables["XDG_CACHE_HOME"] ?? "\(variables["HOME"] ?? "")/.cache"
         let top = variables["HF_HOME"] ?? "\(caches)/huggingface"

@@ -4,7 +4,7 @@ import Glibc
 
 /// The programs that a command would start on this machine.
 package struct LocalCommand {
-    /// The absolute path of its program, and then of those that `env` or a `#!` line starts.
+    /// The absolute paths of the command's program, then of those that `env` or `#!` starts.
     private(set) var programs: [String] = []
     /// The absolute path of `uv`, if the command starts `uv run`.
     private(set) var uv: String?
@@ -24,7 +24,7 @@ package struct LocalCommand {
     private static let lineSizeBytesMax = 256
     /// The longest chain of `env` and `#!` programs to follow.
     private static let programCountMax = 5
-    /// How many different words of a command and its scripts are looked up.
+    /// The most distinct words of a command and its scripts to look up.
     private static let wordCountMax = 2_000
     private static let scriptSizeBytesMax = 256 << 10
     private static let shells: Set = ["sh", "bash", "dash", "zsh", "ksh"]
@@ -139,7 +139,7 @@ package struct LocalCommand {
     {
         let names = Set(programs.compactMap { LocalPath($0).name })
         let (isShell, isMake) = (!names.isDisjoint(with: shells), names.contains("make"))
-        // A version manager's shim is a script too, but only forwards its arguments.
+        // Skip a version manager's shim: that script only forwards its arguments.
         guard isShell || isMake || !names.isDisjoint(with: wrappers),
             !programs.contains(where: { LocalPath($0).parent.name == "shims" })
         else { return [] }

@@ -2,7 +2,7 @@ import Foundation
 
 /// Finds the IANA name of the time zone that `date` uses on this machine.
 package enum LocalZone {
-    /// The name; `nil` for a zone without one, such as `TZ=CET-1` or a copied `/etc/localtime`.
+    /// The zone's name; `nil` if it has none, as with `TZ=CET-1` or a copied `/etc/localtime`.
     package static func name(
         _ environment: [String: String] = ProcessInfo.processInfo.environment,
         configuration: String = "/etc"
@@ -19,7 +19,7 @@ package enum LocalZone {
             if let path = [setting, link ?? ""].first(where: { $0.contains("/zoneinfo/") }) {
                 name = path.components(separatedBy: "/zoneinfo/")[1]
             } else {
-                // Debian's older record of the name, which may be out of date.
+                // Fall back on Debian's /etc/timezone, which may be out of date.
                 let noted = try? String(
                     contentsOfFile: "\(configuration)/timezone", encoding: .utf8)
                 name = noted?.trimmingCharacters(in: .whitespacesAndNewlines) ?? ""

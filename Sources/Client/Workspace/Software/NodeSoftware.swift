@@ -3,12 +3,12 @@ package import ControlAPI
 import Model
 import OperatingSystem
 
-/// The nodes' own software and GPUs, as a run without an image can use them.
+/// Describes the software and GPUs that a task without an image can use on the nodes.
 package enum NodeSoftware {
     /// Path prefixes that every task can see, if its node has them.
     private static let usualStarts = ["/usr/", "/opt/rocm", "/opt/cuda", "/opt/intel/oneapi/"]
 
-    /// Whether the shell may use a `--software-dir`; only then is the cluster queried.
+    /// Whether the shell may use a node's `--software-dir`; if not, no node is queried.
     static func mayBeUsed(by shell: [String: String]) -> Bool {
         shell["LOADEDMODULES"]?.isEmpty == false
             || (shell["PATH"] ?? "").fields(separatedBy: ":").contains { entry in
@@ -23,7 +23,7 @@ package enum NodeSoftware {
         SoftwareLabel.paths(in: nodes.flatMap(\.labels)).distinct
     }
 
-    /// The shell's `PATH`, limited to folders on the nodes; `nil` if it adds nothing.
+    /// The shell's `PATH`, limited to folders on the nodes; `nil` if the default has them all.
     package static func searchPath(of shell: [String: String], in folders: [String]) -> String? {
         let usual = Programs.usualPath.fields(separatedBy: ":")
         let kept = (shell["PATH"] ?? "").fields(separatedBy: ":").filter {

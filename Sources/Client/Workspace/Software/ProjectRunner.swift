@@ -4,7 +4,7 @@ import OperatingSystem
 
 /// A command such as `poetry run python train.py`, whose first words only activate an environment.
 ///
-/// The tool would not find that environment on a node, so it is activated locally.
+/// The tool would not find the environment on a node, so the client runs it locally.
 struct ProjectRunner {
     /// The command without the tool's prefix.
     let command: [String]
@@ -24,9 +24,9 @@ struct ProjectRunner {
         "PATH", "PWD", "OLDPWD", "SHLVL", "_", "PS1", "VIRTUAL_ENV", "CONDA_PREFIX",
     ]
 
-    /// Runs the tool; `nil` for any other command, and if the tool is not installed here.
+    /// Runs the tool; `nil` if the command uses none, or it is not installed here.
     ///
-    /// - Throws: `ClientFailure` if the tool fails, or the rest of the command is no program.
+    /// - Throws: `ClientFailure` if the tool fails, or the remaining words name no program.
     init?(_ words: [String], in folder: String, variables shell: [String: String]) throws {
         func find(_ word: String, _ variables: [String: String]) -> String? {
             LocalCommand.find(

@@ -6,9 +6,9 @@ import Glibc
 struct PythonEnvironment: Sendable {
     enum Kind { case virtual, conda }
 
-    /// Its absolute path as it was found, which may lead through links.
+    /// The absolute path as found, with symlinks.
     let path: String
-    /// Its absolute path without links.
+    /// The path with symlinks resolved.
     let realPath: String
     let kind: Kind
 
@@ -28,7 +28,7 @@ struct PythonEnvironment: Sendable {
         (self.path, realPath) = (path, real)
     }
 
-    /// The environment whose `bin` contains the program, or else its symlink target.
+    /// The environment whose `bin` contains the program or its symlink target.
     init?(holding program: String) {
         let folders = [program, LocalPath(program).resolved].compactMap { path in
             path.map { LocalPath($0).parent }.flatMap { $0.name == "bin" ? $0.parent.path : nil }
@@ -37,7 +37,7 @@ struct PythonEnvironment: Sendable {
         self = found
     }
 
-    /// The active environment; of two, the one that was activated last.
+    /// The active environment; if both kinds are active, the last activated.
     init?(activeIn variables: [String: String]) {
         let searchPath = variables["PATH"]?.fields(separatedBy: ":") ?? []
         func rank(_ environment: Self) -> Int {
@@ -51,7 +51,7 @@ struct PythonEnvironment: Sendable {
     /// Whether this is conda's base environment, which many shells activate automatically.
     var isCondaRoot: Bool { kind == .conda && LocalPath("\(realPath)/condabin").type == S_IFDIR }
 
-    /// Its Python; `nil` if it has none that works.
+    /// The environment's Python; `nil` if none works.
     var interpreter: String? {
         ["python3", "python"].lazy.map { "\(realPath)/bin/\($0)" }
             .first { LocalPath($0).type == S_IFREG }

@@ -37,7 +37,7 @@ struct ScriptActivation {
             return (word.contains("/") ? [path] : stores.map { "\($0)/envs/\(word)" })
                 .compactMap(PythonEnvironment.init(at:)).first { $0.kind == .conda }
         }
-        // The name may have been put in a variable.
+        // The script may hold the environment's name in a variable.
         let named =
             words.compactMap(environment).nonEmpty
             ?? (command.seen.sorted() + words.compactMap { shell[$0] }).compactMap(environment)

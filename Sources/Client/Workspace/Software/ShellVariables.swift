@@ -23,7 +23,7 @@ struct ShellVariables: Sendable {
         "PYTHONINTMAXSTRDIGITS", "PYTHONIOENCODING", "PYTHONNOUSERSITE", "PYTHONOPTIMIZE",
         "PYTHONSAFEPATH", "PYTHONUTF8", "PYTHONWARNINGS", "HF_HUB_OFFLINE",
     ]
-    /// Cache paths, sent only if they lead to uploaded files: the task could not create them.
+    /// Cache variables, sent only if they point to uploads: a task cannot create the paths.
     private static let caches: Set = [
         "XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HUGGINGFACE_HUB_CACHE",
         "TRANSFORMERS_CACHE", "SENTENCE_TRANSFORMERS_HOME", "TORCH_HOME", "KERAS_HOME", "NLTK_DATA",
@@ -46,7 +46,7 @@ struct ShellVariables: Sendable {
         func isSent(_ cache: String) -> Bool {
             let path = LocalPath(cache, in: folder)
             let real = path.resolved ?? LocalPath(path.path).normalized
-            // Skip the default ~/.cache: the task finds it in its own home.
+            // Do not send the default, ~/.cache: the task finds it through its own home.
             let isAround =
                 cache != shell["HOME"].map { "\($0)/.cache" }
                 && software?.folders.contains { $0.path.lies(in: real) } == true
@@ -67,7 +67,7 @@ struct ShellVariables: Sendable {
                 chosen[name] = value
             }
         }
-        // LC_ALL would override a locale that the user has set.
+        // If the user sets a locale, send none of the shell's: LC_ALL would override it.
         let setsLocale = !names.isDisjoint(with: Self.locales)
         settings = chosen.filter {
             !names.contains($0.key) && !(setsLocale && Self.locales.contains($0.key))

@@ -4,9 +4,9 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The client's cache for one installed folder: its latest tree, and its bytecode.
+/// The client's cache for one installed folder: its latest tree and its bytecode.
 ///
-/// It only saves time. It is locked, so that concurrent clients compile and send only once.
+/// Losing it only costs time. A file lock makes concurrent clients compile and send only once.
 final class SoftwareCache: Sendable {
     /// A tree that was sent.
     struct Record: Sendable {

@@ -73,7 +73,7 @@ package struct SoftwareChoice {
         let own = isAutomatic ? usedEnvironments.first { isInProject($0) && isWanted($0) } : nil
         folders = (own.map { [$0.path] } ?? []) + named
         if !named.isEmpty {
-            // The task has these first on its PATH.
+            // Resolve the command again: these folders come first on the task's PATH.
             let bins = folders.flatMap { ["\($0)/bin", $0] }
             command = LocalCommand(words, in: folder, searchPath: bins + commandPath, home: home)
         }
@@ -89,7 +89,7 @@ package struct SoftwareChoice {
             binaries += fromHome?.programs.prefix(Self.binaryCountMax) ?? []
         }
         if folders.contains(where: { PythonEnvironment(at: $0) != nil }) {
-            // A Makefile or a script may call uv, too.
+            // Send uv with a uv.lock too: a Makefile or script may call it.
             let isLocked = files.withEnv && LocalPath("uv.lock", in: folder).type != nil
             uv = command.uv
             if uv == nil, isLocked {
@@ -156,7 +156,7 @@ package struct SoftwareChoice {
         if !isChosen, isWanted(environment) { folders.append(environment.path) }
     }
 
-    /// The program if it is a Python; for a pyenv shim, the `python3` shim beside it.
+    /// The program itself if it is Python; for a pyenv shim, the `python3` shim beside it.
     private static func python(behind program: String) -> String? {
         guard !LocalCommand.isPython(program) else { return program }
         let (path, python) = (LocalPath(program), "\(LocalPath(program).parent.path)/python3")
@@ -164,7 +164,7 @@ package struct SoftwareChoice {
         return path.parent.name == "shims" && isOfPyenv == true ? python : nil
     }
 
-    /// The environment that `--with-env` means.
+    /// The environment that `--with-env` sends.
     private var wantedEnvironment: PythonEnvironment? {
         uvEnvironment ?? PythonEnvironment(activeIn: variables)
             ?? PythonEnvironment(at: "\(folder)/.venv")
@@ -178,10 +178,10 @@ package struct SoftwareChoice {
         func value(of option: String) -> String? { parts.drop { $0 != option }.dropFirst().first }
         let start = LocalPath(value(of: "--directory") ?? ".", in: folder).path
         let named = value(of: "--project") ?? variables["UV_PROJECT"] ?? "."
-        // The path may not exist: the option may be meant for the user's program.
+        // The path may not exist, if `--project` is an option of the user's program.
         let top = LocalPath(named, in: start).resolved ?? folder
         let names = LocalPath(top).names
-        // The members of a workspace share the environment at its top.
+        // Search upwards: a uv workspace's projects share the environment at its root.
         return (0...names.count).reversed().lazy
             .map { "/" + names[..<$0].joined(separator: "/") }
             .filter { $0 == top || LocalPath("pyproject.toml", in: $0).type != nil }
@@ -189,9 +189,9 @@ package struct SoftwareChoice {
             .compactMap(PythonEnvironment.init(at:)).first
     }
 
-    /// The environments that the command resolves into, the likeliest first.
+    /// The environments that hold the command's programs, the likeliest first.
     private var usedEnvironments: [PythonEnvironment] {
-        // Many shells auto-activate conda's base, which has common tools such as `xz`.
+        // Count conda's base only for Python: it is often active, and has tools like `xz`.
         let mentioned = command.mentioned.compactMap { program in
             PythonEnvironment(holding: program)
                 .flatMap { $0.isCondaRoot && !LocalCommand.isPython(program) ? nil : $0 }

@@ -2,7 +2,7 @@ import Console
 import ControlAPI
 import FileTrees
 
-/// A local folder that becomes one read-only tree, with the other wanted folders that lie in it.
+/// A local folder that is sent as one read-only tree, with all needed parts inside it.
 struct SoftwareFolder: Sendable {
     /// A local folder or file that a task needs.
     struct Part: Sendable {
@@ -11,16 +11,16 @@ struct SoftwareFolder: Sendable {
             case plain
             /// A folder that an installer has filled, perhaps with links into its cache.
             case installed
-            /// The source of an editable install, which is sent as `--here` would.
+            /// The source of an editable install; ignore rules apply, as for `--here`.
             case source
             /// A file that is sent without the rest of its folder.
             case file
         }
 
-        /// Its real path.
+        /// The part's real path.
         let path: String
         var kind = Kind.plain
-        /// The Python that imports from it.
+        /// The Python that imports from the part.
         var interpreter: String?
         /// The real paths inside this part that are not sent.
         var omitted: [String] = []
@@ -33,11 +33,11 @@ struct SoftwareFolder: Sendable {
         }
     }
 
-    /// Its real path.
+    /// The folder's real path.
     let path: String
-    /// Its path in the container.
+    /// The path in the container.
     let place: String
-    /// The Python that compiles its files; `nil` if it is sent just as it is.
+    /// The Python that compiles the folder's files; `nil` to send them unchanged.
     let interpreter: String?
     private(set) var sources: [PackSource] = []
 

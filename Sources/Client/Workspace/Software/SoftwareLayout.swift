@@ -4,11 +4,12 @@ import Model
 
 /// Maps local paths into a task's container, with links that keep the local paths working.
 ///
-/// Paths are unchanged, except that the project becomes `/work`, and other sources move out of it.
+/// Most paths are unchanged. The project becomes `/work`, and other folders under the local `/work`
+/// move elsewhere.
 struct SoftwareLayout {
     /// The real path of the folder that is sent as `/work`.
     let project: String?
-    /// Maps the real path of each symlink that `reach` followed to its final target.
+    /// The symlinks that the container needs: each one's real path, and its final target.
     private var passed: [String: String] = [:]
     /// The real paths of the folders that are in `asidePlace`.
     private var moved: [String] = []
@@ -16,7 +17,7 @@ struct SoftwareLayout {
     private static let asidePlace = "/opt/magpie-sources"
     /// The folders that every container provides itself.
     static let systemFolders = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc"]
-    /// Directories that most containers have, so that no link can take their place.
+    /// Directories that most containers have, so a link cannot replace them.
     private static let usualFolders: Set = [
         "/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/var", "/var/tmp",
     ]
@@ -27,9 +28,9 @@ struct SoftwareLayout {
         self.project = project
     }
 
-    /// Whether the project's own path is a link to `/work`.
+    /// Whether the container links the project's local path to `/work`.
     ///
-    /// Below `/work` that would be a loop, in which pytest collects every test again and again.
+    /// A link inside `/work` would form a loop, in which pytest collects every test repeatedly.
     var linksProject: Bool {
         guard let project else { return false }
         return !project.lies(in: TaskFiles.directory) && !Self.usualFolders.contains(project)
@@ -50,13 +51,13 @@ struct SoftwareLayout {
         return LocalPath("\(TaskFiles.directory)/\(LocalPath(path).below(project))").normalized
     }
 
-    /// Relocates source folders under the local `/work`, or pytest would collect their tests too.
+    /// Moves other sources out of `/work`, where pytest would collect their tests too.
     mutating func moveAside(sources: [String]) {
         guard project != nil else { return }
         moved = sources.filter { $0.lies(in: TaskFiles.directory) && !isInProject($0) }
     }
 
-    /// Whether import hooks name paths that the container lacks.
+    /// Whether editable installs' import hooks name paths that the container lacks.
     var breaksHooks: Bool { project != nil && !linksProject || !moved.isEmpty }
 
     /// Records the symlinks that an absolute path needs in the container; returns its real path.
@@ -81,7 +82,7 @@ struct SoftwareLayout {
         return real
     }
 
-    /// The links in `/usr` that the container must already have, given the sent `folders`.
+    /// The symlinks in `/usr` that the node must provide, since the sent `folders` do not.
     func systemLinks(beside folders: [String]) -> [String] {
         passed.filter { $0.key.lies(in: "/usr") && isSystemLink($0.key, to: $0.value, folders) }
             .keys.sorted()
@@ -104,7 +105,7 @@ struct SoftwareLayout {
         return targets.sorted { $0.key < $1.key }.map { .init(path: $0.key, target: $0.value) }
     }
 
-    /// The text of an import hook, with its paths as the container has them.
+    /// Rewrites the paths in an import hook for the container.
     func relocating(_ text: String) -> String {
         func relocating(_ text: String, between separators: ArraySlice<Unicode.Scalar>) -> String {
             guard let separator = separators.first else {
@@ -120,8 +121,8 @@ struct SoftwareLayout {
         return relocating(text, between: ["\n", "'", "\""])
     }
 
-    /// The text of a `.pth` file in the folder `site`, with absolute paths in place of the relative
-    /// ones that would lead elsewhere in the container.
+    /// Makes the relative paths in a `.pth` file of `site` absolute, if they would break in the
+    /// container.
     func anchoring(_ text: String, in site: String) -> String {
         /// Resolves `..` lexically, before any symlink, as Python does.
         func path(_ line: String, from folder: String) -> String {

@@ -54,7 +54,7 @@ struct SoftwareNeeds {
         for library in SharedLibraries.of(choice.binaries, variables: choice.variables) {
             add(file: library)
         }
-        // Scripts refer to their environment by the path at which it was created.
+        // Link the unresolved paths too: scripts use the path their environment was created at.
         let logicalFolder = choice.variables["PWD"].flatMap { $0.isAbsolutePath ? $0 : nil }
         let names =
             choice.command.programs.map { LocalPath($0).parent.path }
@@ -63,7 +63,7 @@ struct SoftwareNeeds {
         for name in names where LocalPath(name).resolved.map(isSent) == true { layout.reach(name) }
     }
 
-    /// The real paths that an installed folder's symlinks can still reach in the container.
+    /// The real paths that exist in the container, so that sent symlinks may point there.
     var linkTargets: [String] {
         parts.map(\.path) + choice.volumes + SoftwareLayout.systemFolders
             + ["/dev", "/proc", "/sys"] + [choice.project].compactMap { $0 }
@@ -173,7 +173,7 @@ struct SoftwareNeeds {
         let shell = choice.variables.merging(variables) { $1 }
         let report = try InterpreterReport(ofR: program, options: options, variables: shell)
         for base in report[.base] {
-            // An installation has its home in `lib/R`, and its programs in `bin`.
+            // R's home is PREFIX/lib/R, and its programs are in PREFIX/bin.
             let prefix = LocalPath(base).parent.parent.path
             let top = LocalPath("\(prefix)/bin/Rscript").type == nil ? base : prefix
             add(installation: top, python: nil, without: [])
@@ -194,7 +194,7 @@ struct SoftwareNeeds {
     private mutating func add(installation path: String, python: String?, without unused: [String])
     {
         guard let prefix = needed(path) else { return }
-        // These prefixes hold much more than programs.
+        // From a home or project, which holds much else, send only `bin` and `lib`.
         let isWide = [home, home.map { "\($0)/.local" }, layout.project].contains(prefix)
         for folder in isWide ? ["\(prefix)/bin", "\(prefix)/lib"] : [prefix] {
             guard let real = needed(folder), isNarrow(real) else { continue }
@@ -220,7 +220,7 @@ struct SoftwareNeeds {
         parts.append(.init(path: path, kind: .file))
     }
 
-    /// The real path, or `nil` if the container already gets it in another way.
+    /// The real path to send; `nil` if a volume, the system or another part provides it.
     private mutating func needed(_ path: String) -> String? {
         guard let real = LocalPath(path).resolved, !choice.volumes.contains(where: real.lies(in:)),
             !layout.isSystem(real)
@@ -234,7 +234,7 @@ struct SoftwareNeeds {
         LocalPath(real).entries.contains { !$0.hasSuffix("/__pycache__") }
     }
 
-    /// Whether a folder may be mounted; warns if not.
+    /// Whether a folder is specific enough to send, unlike a whole home; warns if not.
     private mutating func isNarrow(_ real: String) -> Bool {
         guard home?.lies(in: real) == true || !SoftwareView.isFree(real) else { return true }
         warnings.append(

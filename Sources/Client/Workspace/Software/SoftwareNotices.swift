@@ -3,7 +3,7 @@ import ControlAPI
 import Glibc
 import OperatingSystem
 
-/// Warns before a run where its result may differ from a local run's, even if it succeeds.
+/// Warns where a task may succeed with a different result than a local run.
 struct SoftwareNotices {
     let choice: SoftwareChoice
     let plan: SoftwarePlan?
@@ -27,7 +27,7 @@ struct SoftwareNotices {
         }
     }
 
-    /// A warning if the node's program will replace the user's own.
+    /// A warning if the task will run the node's version of a program, not the user's.
     private var shadowedProgram: String? {
         let searchPath = choice.variables["PATH"]?.fields(separatedBy: ":") ?? []
         let asked = [choice.python, choice.r?.program].compactMap {

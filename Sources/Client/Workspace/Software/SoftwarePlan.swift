@@ -4,10 +4,10 @@ import FileTrees
 import Glibc
 import Model
 
-/// The installed folders that a task gets, and how its spec changes for them.
+/// The installed folders that a task gets, and the spec changes they need.
 package struct SoftwarePlan: Sendable {
     private(set) var folders: [SoftwareFolder] = []
-    /// The task's software without its folders, whose trees are unknown until the upload.
+    /// The task's software, without the folders' trees, which the upload adds.
     private(set) var software = TaskSoftware()
     /// The variables that activation sets, as `KEY=VALUE`.
     private(set) var variables: [String] = []
@@ -23,7 +23,7 @@ package struct SoftwarePlan: Sendable {
     /// Where `uv` is mounted, since its local folder, such as `~/.local/bin`, has other programs.
     package static let uvPlace = "/opt/magpie-uv"
 
-    /// Asks the interpreters and activates conda; there may be no folder to send.
+    /// Queries the interpreters and activates conda; the plan may have no folders.
     ///
     /// - Throws: `InvalidInput` or `FileTreeError` for what cannot be sent.
     init(_ choice: SoftwareChoice, command: [String]) throws {
@@ -49,7 +49,7 @@ package struct SoftwarePlan: Sendable {
         }
         software.links = layout.links(beside: tops)
         software.searchPath = needs.searchPath.distinct.map(layout.place)
-        // Only sent programs restrict the node's architecture.
+        // Require this machine's architecture only if programs are sent.
         if needs.sendsPrograms { software.architecture = Self.architecture }
         software.systemFiles = (needs.systemFiles + layout.systemLinks(beside: tops)).distinct
             .filter { file in
@@ -78,10 +78,10 @@ package struct SoftwarePlan: Sendable {
         try check(against: choice.uploads)
     }
 
-    /// The paths in `/work` that the folders and links take, so that no upload may have them.
+    /// The paths in `/work` that the folders and links occupy, and uploads must avoid.
     var takenPaths: [TreePath] { places.compactMap { try? TreePath($0) } }
 
-    /// Whether a real path lies in what is sent.
+    /// Whether a real path is in a sent folder.
     func sends(_ real: String) -> Bool {
         folders.contains { $0.sources.contains { real.lies(in: $0.path) } }
     }
@@ -149,7 +149,7 @@ package struct SoftwarePlan: Sendable {
         software.searchPath.append(Self.uvPlace)
     }
 
-    /// A program's path in the container, unresolved because Python must run by its symlink.
+    /// A program's path in the container, keeping its symlink, by which Python finds its venv.
     private func place(ofProgram path: String) -> String? {
         guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
             folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })

@@ -4,7 +4,7 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Stores each folder of a plan as a tree; an unchanged one costs a walk and two requests.
+/// Uploads each installed folder as a tree; an unchanged folder costs a scan and two requests.
 struct SoftwareUpload: Sendable {
     let api: BlobAPI
     let plan: SoftwarePlan
@@ -60,7 +60,7 @@ struct SoftwareUpload: Sendable {
         }
         if let cache, let interpreter {
             if await compile(modules, in: folder.path, with: interpreter, into: cache) {
-                // Insert first, so that the modes of the user's folders take precedence.
+                // Insert the cache first, so that the user's folders override its permissions.
                 sources.insert(PackSource(path: cache.bytecodePath), at: 0)
             } else {
                 (sources, fingerprint) = (folder.sources, nil)
@@ -80,7 +80,7 @@ struct SoftwareUpload: Sendable {
         return record
     }
 
-    /// Whether the node has all of a tree; if so, it retains the tree as if just uploaded.
+    /// Whether the node has the whole tree; asking also restarts its retention period.
     private func isStored(_ tree: FileTree) async throws -> Bool {
         do {
             try await api.store(tree)

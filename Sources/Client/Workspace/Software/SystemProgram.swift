@@ -69,7 +69,7 @@ struct SystemProgram {
         return lines
     }
 
-    /// The program that a node, a shell, `env`, `make` or Python's `subprocess` says it has not found.
+    /// The program name in a "not found" error of a node, a shell, `env`, `make` or Python.
     private static func missedWord(in line: Substring, of output: String) -> String? {
         let parts = line.split(separator: ": ").map {
             String($0.filter { !"'‘’".contains($0) })
@@ -95,11 +95,11 @@ struct SystemProgram {
     }
 
     private var debianPackage: String? {
-        // A package may still name /bin for what is in /usr/bin.
+        // A package may list a file of /usr/bin under /bin.
         let paths = [path, real].flatMap { [$0, String($0.trimmingPrefix("/usr"))] }
         let run = try? ProgramResult(
             running: ["/usr/bin/dpkg-query", "--search"] + paths, environment: [:])
-        // "jq: /usr/bin/jq"; a diversion has spaces before its colon.
+        // Lines read "jq: /usr/bin/jq"; skip dpkg diversions, with spaces before the colon.
         return String(decoding: run?.output ?? [], as: UTF8.self).split(separator: "\n")
             .map { String($0.prefix { $0 != ":" }) }.first { !$0.contains(" ") }
     }

@@ -45,7 +45,7 @@ package struct EntryList: Sendable {
     }
 
     private func readLines(_ file: Descriptor) throws {
-        // Require a BOM, or the output of `find -print0` would pass for UTF-16.
+        // Accept UTF-16 only with a BOM: `find -print0` output looks like it.
         var reader = TextLineReader(needsMark: true, lineSizeBytesMax: ArrayEntries.sizeBytesMax)
         var number = 0
         do {

@@ -13,7 +13,7 @@ package struct FileOptions {
     /// The project that `--here` sends; if `nil`, it sends the current folder.
     package var project: Project?
 
-    /// Sends nothing.
+    /// Options that send nothing.
     package init() {}
 
     /// Whether the user has asked for installed folders.
@@ -30,7 +30,7 @@ package struct FileOptions {
         try upload.map { try UploadSource.parse($0, in: folder, project: project) }
     }
 
-    /// The spec's `files` with only the downloads; `nil` if the task needs no `/work`.
+    /// The spec's `files` before uploads are added; `nil` if the task needs no `/work`.
     package func view(for spec: SpecView, importsFiles: Bool) throws -> FilesView? {
         guard !(withEnv && withoutEnv) else {
             throw ClientFailure(

@@ -12,11 +12,11 @@ package struct FileSubmission {
     private let api: BlobAPI
     private let plan: UploadPlan
     private let files: FileOptions
-    /// Suggests unsent files if the task fails.
+    /// Suggests which files to send if the task fails.
     package var leftBehind: LeftBehind?
     /// The entries of an array, which are uploaded too.
     package let entries: EntryList?
-    /// The request as it is without the files.
+    /// The request without any files.
     private var plain: SubmitRequest
     /// The request with the trees that were uploaded so far.
     package private(set) var request: SubmitRequest
@@ -27,7 +27,7 @@ package struct FileSubmission {
     /// The node at which the latest upload began.
     private var uploadNode: String?
 
-    /// Sends nothing before `upload`.
+    /// Prepares a submission; nothing is sent until `upload`.
     package init(
         _ request: SubmitRequest, _ plan: UploadPlan, _ files: FileOptions,
         entries: EntryList? = nil, to api: BlobAPI
@@ -37,7 +37,7 @@ package struct FileSubmission {
         wasSentInPlace = plan.inPlaceTest
     }
 
-    /// Whether the task waits for others.
+    /// Whether the task has dependencies.
     package var hasParents: Bool { request.spec.dependencies != nil }
 
     /// What is done with the task's files when it has ended.
@@ -119,8 +119,9 @@ package struct FileSubmission {
         }
     }
 
-    /// A schedule's spec with its uploads; throws if the program could not be sent, since the runs
-    /// would fail unnoticed.
+    /// A schedule's spec with its uploads.
+    ///
+    /// Throws if the program was not sent, since the runs would fail unnoticed.
     package func uploadedSpec() throws -> SpecView {
         guard let omission else { return request.spec }
         throw ClientFailure("cannot upload \(plan.command[0]): \(omission)", code: 125)
@@ -141,7 +142,7 @@ package struct FileSubmission {
         }
     }
 
-    /// Links the folder's local paths to `/work` in the task, if `--here` sends the folder.
+    /// With `--here`, makes the folder's local paths link to `/work` in the task.
     package mutating func linkFolder(logicalPath: String?) {
         guard files.here, let real = LocalPath(files.top).resolved else { return }
         let above = LocalPath(files.top).names.reduce(logicalPath) { path, _ in
@@ -180,7 +181,7 @@ package struct FileSubmission {
         return "\(plan.command[0]) could not be sent along: \(omission)"
     }
 
-    /// Uploads what `/work` holds; returns `nil` if that is nothing.
+    /// Uploads the files for `/work`; `nil` if there are none.
     private mutating func send(_ caches: UploadCacheFolder?, _ notices: UploadNotices) async throws
         -> FileTree?
     {

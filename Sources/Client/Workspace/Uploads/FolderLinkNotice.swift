@@ -1,7 +1,7 @@
 import ControlAPI
 import Model
 
-/// Warns if a command uses the sent folder's local path in a way that a link to `/work` breaks.
+/// Warns if a command uses the folder's local path where a symlink to `/work` will not do.
 struct FolderLinkNotice {
     let command: [String]
     let environment: [String]

@@ -5,14 +5,14 @@ import Glibc
 
 /// Decides which local checkpoint files a task gets, and warns of those that are not sent.
 ///
-/// A task resumes from them. Array members do not: their files return to one folder, so each would
-/// start from another's state.
+/// A task resumes from these files. Array members must not: all their files return to one folder,
+/// so each would start from another's state.
 struct LocalCheckpoints {
     private let paths: [TreePath]
     private let isArray: Bool
     private let downloads: [String]
 
-    /// Files that only keep a folder in a repository.
+    /// Files whose only purpose is to keep an empty folder in Git.
     private static let placeholders: Set<[UInt8]> = Set(
         [".gitkeep", ".keep", ".gitignore", ".magpieignore"].map { Array($0.utf8) })
 
@@ -29,7 +29,7 @@ struct LocalCheckpoints {
     func check(_ sources: [PackSource]) throws {
         guard isArray else { return }
         for path in paths where !path.isRoot {
-            // An explicit --upload into the folder is meant for all members.
+            // Allow an explicit --upload into the folder: it is meant for all members.
             let unnamed = sources.filter { !path.contains($0.destination) }
             guard let sent = try Self.files(.below(path), of: unnamed).text,
                 !sources.contains(where: { $0.destination == path })
@@ -44,7 +44,7 @@ struct LocalCheckpoints {
         if paths.contains(.root) { try checkWholeWork(sources) }
     }
 
-    /// Checks `--checkpoint .`, where any downloaded file may be a member's state.
+    /// Like `check` for `--checkpoint .`, where any downloaded file may be a member's state.
     private func checkWholeWork(_ sources: [PackSource]) throws {
         guard !downloads.isEmpty else {
             guard sources.contains(where: \.usesIgnoreRules) else { return }

@@ -10,15 +10,15 @@ package struct RunPlan {
     package private(set) var spec: SpecView
     /// The files and installed folders.
     package private(set) var uploads: UploadPlan
-    /// Suggests unsent files if the task fails.
+    /// Suggests which files to send if the task fails.
     package private(set) var leftBehind: LeftBehind
     /// In a project, the exported variables that are sent or withheld.
     private(set) var variables: ExportedVariables?
     private var arguments: ArgumentPaths?
-    /// The lines for the user.
+    /// The notices to print.
     package private(set) var notices: [String] = []
 
-    /// How many links that leave a project are named.
+    /// How many symlinks pointing outside the project are listed.
     private static let linksShownMax = 20
 
     /// Plans a run from the absolute `folder`.
@@ -122,7 +122,7 @@ package struct RunPlan {
         let names = (environment + (spec.grid ?? [])).compactMap { $0.keyAndValue?.key }
         let exported = ExportedVariables(
             of: shell, except: Set(names), visible, hasOwnRoot: hasOwnRoot)
-        // Keep these out of `localVariables`, whose values are displayed.
+        // Keep exported variables out of `localVariables`, whose values are displayed.
         self.spec.environment = (exported.settings + environment).nonEmpty
         (self.variables, leftBehind.exported) = (exported, exported)
         let values =

@@ -9,9 +9,9 @@ struct TreeUpload: Sendable {
     let api: BlobAPI
     let sources: [PackSource]
     let cache: UploadCache?
-    /// What the progress bar says.
+    /// The progress bar's label.
     var label = "uploading"
-    /// The time that every folder gets instead of its own.
+    /// A fixed mtime for all folders.
     var folderNanoseconds: Int64?
     /// The local paths that lead to `/work` in the task.
     var rootPaths: [String] = []
@@ -27,7 +27,7 @@ struct TreeUpload: Sendable {
         do {
             return try await attempt()
         } catch let error as ServerError where error.status == 409 {
-            // The node has removed blobs since it said that it had them.
+            // Retry: the node has removed blobs that it had reported as present.
             return try await attempt()
         }
     }
@@ -46,9 +46,9 @@ struct TreeUpload: Sendable {
         return tree
     }
 
-    /// Waits for a stored tree's copies on as many nodes as `ack` asks.
+    /// Waits until as many nodes as `ack` requires store the tree.
     static func copy(_ tree: FileTree, ack: String?, _ api: BlobAPI) async throws {
-        // How many bytes the other nodes lack is not known.
+        // No total: the other nodes' missing bytes are unknown.
         let bar = ProgressBar("copying to other nodes")
         defer { bar.finish() }
         try await api.copy(tree.digest, ack: ack) { bar.update(doneBytes: $0) }
@@ -113,7 +113,7 @@ struct TreeUpload: Sendable {
         } catch let error as FileTreeError where [.limit, .clash].contains(error.code) {
             uploader.fail(error)
         } catch {
-            // The packer reports what it cannot read.
+            // Ignore read errors; the packer reports them.
         }
     }
 }

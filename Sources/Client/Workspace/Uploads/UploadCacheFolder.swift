@@ -6,10 +6,10 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The client's caches about local files: one for each set of uploaded paths, each recent task's
-/// upload, the files that downloads wrote, and the trees of installed folders.
+/// The client's caches: of uploaded paths, recent tasks' uploads, downloaded files and installed
+/// folders.
 ///
-/// They only save time and needless copies of old files, so any error is treated as a cache miss.
+/// They only save time and needless copies of old files, so any error counts as a cache miss.
 package struct UploadCacheFolder {
     /// Beyond these limits, the least recently written caches and upload records are removed.
     static let fileCountMax = 256

@@ -6,7 +6,7 @@ import Model
 
 /// Warns of the files that an upload has omitted.
 struct UploadNotices: Sendable {
-    /// The folders that the task has apart from its inputs, so that a link into them may work.
+    /// The task's folders other than its inputs; a link into them may work.
     private let providedFolders: [[String]]
     /// The real paths of the installed folders that are sent.
     private let installed: [String]
@@ -30,7 +30,7 @@ struct UploadNotices: Sendable {
         return skips(in: result) + (line(about: links).map { [$0] } ?? [])
     }
 
-    /// A notice of a project's unreadable files, or (once per folder) of Git-ignored ones.
+    /// A notice of unreadable files in a project; elsewhere of Git-ignored ones, once per folder.
     func line(about exclusions: [TreePath: Exclusion]) -> String? {
         let paths = exclusions.filter { $0.value == (project == nil ? .git : .unreadable) }.keys
             .sorted().map(\.description)
@@ -106,7 +106,7 @@ struct UploadNotices: Sendable {
             + "link: \(options)"
     }
 
-    /// The option that sends a link's target in the link's place.
+    /// The `--upload` option that replaces a link with its target.
     private func option(for link: LooseLink) -> String {
         let place = project?.way(to: "\(link.path)") ?? link.path.description
         let isSame =

@@ -8,9 +8,9 @@ import Model
 /// Which local files a task gets, and where they go in `/work`.
 package struct UploadPlan: Sendable {
     private(set) var sources: [PackSource] = []
-    /// The task's command; a program from outside the folder has its path rewritten.
+    /// The task's command, rewritten if its program is outside the folder.
     package private(set) var command: [String]
-    /// The program's path in `/work`, if it is the only reason for the upload.
+    /// The program's path in `/work`, if nothing else is uploaded.
     ///
     /// Such a task is submitted even if the upload fails.
     package private(set) var fallbackProgram: String?
@@ -85,7 +85,7 @@ package struct UploadPlan: Sendable {
             sources = [PackSource(path: program.path, destination: path)]
             fallbackProgram = own
         } else if (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true {
-            // Only if the task starts in /work does the path name the local file.
+            // The relative path finds the uploaded program only if the task starts in /work.
             let place = try add(program, at: path)
             if place != path || program.names.contains("..") { command[0] = "./\(place)" }
         }
@@ -98,7 +98,7 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// Whether the local results folder is sent as `/work`, so that relative paths match.
+    /// Whether the folder that receives the results is also the one sent as `/work`.
     var mirrorsFolder: Bool {
         let folder = LocalPath(top).resolved
         return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
@@ -124,7 +124,9 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// The `.git` of a project, or else of its subfolders, unless the user sent or excluded it.
+    /// The `.git` folders to add: the project's, or else its subfolders'.
+    ///
+    /// Skips those that the user sent or excluded.
     private func repositories() throws -> [PackSource] {
         guard let project, let rules = sources[0].ignoreContext else { return [] }
         let folders = Files.exists("\(project.top)/.git") ? ["."] : Files.names(in: project.top)
@@ -148,7 +150,7 @@ package struct UploadPlan: Sendable {
         return command.dropFirst().first { !$0.hasPrefix("-") }
     }
 
-    /// Adds a file that the command runs, unless the uploads have its path.
+    /// Adds a file that the command runs, unless an upload occupies its path.
     private mutating func add(argument word: String, in folder: String) throws {
         let script = LocalPath(word, in: folder)
         guard !word.isAbsolutePath, script.type == S_IFREG, let names = script.namesInsideFolder,
@@ -158,7 +160,7 @@ package struct UploadPlan: Sendable {
         sources.append(PackSource(path: script.path, destination: path))
     }
 
-    /// Adds the program unless the uploads bring it.
+    /// Adds the program, unless an upload includes it.
     ///
     /// - Returns: Its path in `/work`.
     private mutating func add(_ program: LocalPath, at path: TreePath) throws -> TreePath {
