@@ -1,4 +1,4 @@
 #include "MutationFlag.h"
 
-// Weak, so that the target `Mutations` replaces it in the programs that link that target.
+// Weak, so that linking the `Mutations` target overrides it.
 __attribute__((weak)) const bool magpie_has_mutations = false;

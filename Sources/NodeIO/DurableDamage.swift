@@ -9,7 +9,7 @@ package struct DurableDamage: Hashable, Sendable {
     /// The damaged file's new path, if the database was rebuilt.
     package var keptAs: String?
 
-    /// What to do with a data directory from which no node can start.
+    /// The advice for a data directory too damaged to start from.
     package static let remedy =
         "keep the data directory, which may be the last copy of its tasks and files; if other nodes "
         + "are running, join again with a new --data-dir; otherwise restore a backup beside it"
@@ -30,7 +30,7 @@ package struct DurableDamage: Hashable, Sendable {
     /// Whether the node no longer knows which cluster it belongs to.
     var concernsIdentity: Bool { rows[.identity] != nil || cut.contains(.identity) }
 
-    /// What was found and what is done about it, a sentence each, for the log.
+    /// Log sentences that describe the damage and its repair.
     package var sentences: [String] {
         guard !isNone else { return [] }
         var parts = rows.sorted { $0.key < $1.key }.map { space, count in

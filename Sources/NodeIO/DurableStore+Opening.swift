@@ -123,10 +123,10 @@ extension DurableStore {
         space == .raftLog || space == .raftState || space == .session
     }
 
-    /// Removes rows that can't be read, so that they are not found again.
+    /// Deletes unreadable rows, so that they are reported only once.
     ///
-    /// The lock's rows stay until the node has recorded that it is no longer a voter, so that a
-    /// crash before then does not hide the loss.
+    /// Damaged lock rows stay until the node has recorded that it is no longer a voter. Otherwise a
+    /// crash could hide the loss.
     private func remove(_ damage: DurableDamage) throws {
         guard !damage.rows.isEmpty else { return }
         try database.write { database in
@@ -159,8 +159,8 @@ extension DurableStore {
 
     /// Rebuilds a damaged database from its readable rows, and keeps the old file beside it.
     ///
-    /// After an interruption, the next start either finds the damaged file unchanged and starts
-    /// over, or finds the complete new file (`replace`).
+    /// This is crash-safe. The next start either finds the damaged file unchanged and starts over,
+    /// or finds the complete new file and finishes `replace`.
     private static func rebuild(
         _ path: String, closing damaged: DurableStore?, _ failure: (any Error)?,
         done: @escaping Done
@@ -217,8 +217,7 @@ extension DurableStore {
 
     /// Replaces the damaged database with the new one, and keeps the old file beside it.
     ///
-    /// The damaged file is renamed first. From then on the new one counts, and an interrupted
-    /// replacement resumes here at the next start.
+    /// Renaming the damaged file is the commit point: after a crash, the next start resumes here.
     private static func replace(_ path: String) throws -> String {
         let manager = FileManager.default
         var number = 1

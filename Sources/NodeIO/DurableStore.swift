@@ -41,8 +41,8 @@ package final class DurableStore: @unchecked Sendable {
         let isNew = stat(path, &status) != 0 && errno == ENOENT
         self.isNew = isNew
         configuration.prepareDatabase { database in
-            // Initializing an empty file is one atomic write, so skip the journal file and its
-            // extra fsyncs.
+            // Initializing an empty file is one atomic write, so it needs no journal, which would
+            // cost extra fsyncs.
             if isNew { try database.execute(sql: "PRAGMA journal_mode = MEMORY") }
             try database.execute(sql: "PRAGMA synchronous = NORMAL")
             try database.execute(sql: "PRAGMA journal_mode = WAL")
@@ -94,8 +94,8 @@ package final class DurableStore: @unchecked Sendable {
 
     /// Queues a write, and returns at once.
     ///
-    /// Membership writes are delayed until `newsWait` or another write: nothing waits for them,
-    /// peers have the same data, and a forming cluster would otherwise commit one or two at a time.
+    /// Membership writes are batched for `newsWait`, or until another write. Nothing waits for them
+    /// and peers have the same data, while a forming cluster would cause many tiny commits.
     package func submit(_ changes: [DurableWrite], _ ticket: PersistTicket) {
         let isNews = !changes.isEmpty && changes.allSatisfy { $0.space == .membership }
         guard isNews else { return enqueue { $0.submit(changes, ticket) } }
@@ -107,7 +107,7 @@ package final class DurableStore: @unchecked Sendable {
         if starts { queue.asyncAfter(deadline: .now() + DurableStore.newsWait) { self.commit() } }
     }
 
-    /// Allows writes submitted from now on; call it once the core knows of this failure.
+    /// Accepts writes again; call it once the core knows of this failure.
     package func resume(after failure: WriteQueue.Failure) {
         enqueue { $0.resume(after: failure) }
     }

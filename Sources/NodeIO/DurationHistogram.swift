@@ -1,6 +1,6 @@
 /// Counts durations in fixed buckets, as Prometheus reads them.
 package struct DurationHistogram: Sendable {
-    /// The inclusive upper bounds of the buckets in seconds, rising; one more bucket has the rest.
+    /// The buckets' inclusive upper bounds in seconds, rising; an overflow bucket follows.
     package let bounds: [Double]
     /// How many durations fell into each bucket.
     package private(set) var counts: [UInt64]

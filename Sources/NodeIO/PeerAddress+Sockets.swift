@@ -7,7 +7,7 @@ extension PeerAddress {
         guard let port = socket.port else { return nil }
         let ip: [UInt8]
         switch socket {
-        // Family and port come before the address, with IPv6 the flow label too.
+        // Skip the family and port, and in IPv6 also the flow label.
         case .v4(let address): ip = withUnsafeBytes(of: address.address) { Array($0[4..<8]) }
         case .v6(let address): ip = withUnsafeBytes(of: address.address) { Array($0[8..<24]) }
         case .unixDomainSocket: return nil

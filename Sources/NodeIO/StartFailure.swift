@@ -1,4 +1,4 @@
-/// Why a node does not start: subject, operation, cause and remedy.
+/// Why a node cannot start, and how to fix it.
 package struct StartFailure: Error {
     /// The full error message.
     package var message: String

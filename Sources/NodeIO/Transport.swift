@@ -145,9 +145,9 @@ package final class Transport: @unchecked Sendable {
     }
 
     private func connection(to destination: PeerConnection.Destination) -> PeerConnection? {
-        // A dead connection closes by itself `lossTime` after a send.
+        // No liveness check is needed: a dead connection closes `lossTime` after a send.
         if let peer = peers[destination] { return peer }
-        // Reuse a connection opened without a node ID (as to a sponsor) if it reached this node.
+        // A connection opened without a node ID, as for a join, may already reach the destination.
         let anybody = PeerConnection.Destination(address: destination.address, node: .none)
         if let peer = peers[anybody], peer.reaches(destination.node) { return peer }
         guard let hooks else { return nil }
@@ -166,9 +166,8 @@ package final class Transport: @unchecked Sendable {
 
     /// Switches to a new key; call on the event loop.
     ///
-    /// Outgoing connections flush their queues and close, so the new key's frames use new ones.
-    /// Incoming connections stay open, since they carry the peers' keys, but this node no longer
-    /// sends on them.
+    /// Outgoing connections flush and close, so later frames use the new key. Incoming connections
+    /// stay open, since the peers' keys are still valid, but this node no longer sends on them.
     package func replaceIdentity(_ identity: StreamIdentity) {
         self.identity = identity
         let retired = peers.values

@@ -1,6 +1,6 @@
 import Glibc
 
-/// Why something could not be done on this machine: subject, operation and cause, for people.
+/// A failed operation on this machine, with a message for users.
 package struct SystemError: Error, Sendable, CustomStringConvertible {
     /// The full error message.
     package var description: String

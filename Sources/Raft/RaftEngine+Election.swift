@@ -29,8 +29,7 @@ extension RaftEngine {
         return log.members(at: membersIndex - 1).isVoter(id)
     }
 
-    /// Whether a node is in the newest membership, or in the previous one while the change is not
-    /// committed.
+    /// Whether a node is a member, or its removal is not yet committed.
     package func names(_ node: NodeID) -> Bool {
         members.everyone.contains(node)
             || !areMembersCommitted
@@ -48,7 +47,7 @@ extension RaftEngine {
 
     /// Begins a new term, votes for itself, and requests the other votes.
     ///
-    /// Its own vote counts once it is on disk: else a sole voter could lead the same term twice.
+    /// Its own vote counts only once on disk, or a sole voter could lead one term twice.
     mutating func campaign(isTransfer: Bool, at now: Instant, emit: (RaftEffect) -> Void) {
         guard term < RaftEngine.termMax, mayCampaign else { return }
         endLeading(emit: emit)
@@ -162,13 +161,13 @@ extension RaftEngine {
 
     /// Whether this node leads, or heard from a leader too recently to allow an election.
     ///
-    /// A leader stays while a majority answers it (thesis §4.2.3).
+    /// This keeps a leader in place while a majority answers it (thesis §4.2.3).
     func isLeaderBelievedIn(at now: Instant) -> Bool {
         if configuration.mutation.isOn(.disturbsLeaders) { return false }
         return role == .leader || leader != nil && now < leaderHeardUntil
     }
 
-    /// Whether the voters for which `holds` is true are a majority, in both sets while joint.
+    /// Whether a majority of voters satisfy `holds`; a joint configuration needs both majorities.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         if configuration.mutation.isOn(.countsJointAsOne) {
             return RaftMembers(voters: members.voters + members.outgoingVoters)

@@ -1,6 +1,6 @@
 import Model
 
-/// What a leader's messages do to a follower's log. Source: paper §5.3, §7.
+/// A follower's log replication. Source: paper §5.3, §7.
 extension RaftEngine {
     /// Accepts the sender as the leader of this term.
     mutating func follow(
@@ -41,8 +41,9 @@ extension RaftEngine {
         guard join(entries, behind: previousIndex, emit: emit) else { return }
         var matched = max(lastNew, log.snapshot.index)
         if configuration.mutation.isOn(.answersLastIndex) { matched = max(lastBefore, matched) }
-        // A heartbeat reply must not wait for the disk: the leader would step down, and every lease
-        // would end. A durable entry of this term proves that the term is durable too.
+        // Answer a heartbeat without waiting for the disk, or a slow disk would make the leader
+        // step down and end every lease. The term must be durable first; an entry of this term on
+        // disk proves that it is.
         if entries.isEmpty, log.term(at: persistedIndex) == term {
             let stored = min(matched, persistedIndex)
             send(.appendReply(matchIndex: stored, round: round), to: sender, emit: emit)

@@ -1,9 +1,9 @@
 import Model
 
-/// The rules that every event must leave intact; checking them takes constant time.
+/// Constant-time checks that must hold after every event.
 ///
-/// None compares terms in the log with the current term, or this log with a peer's: a disk that was
-/// rolled back, or a peer that lies, can break those.
+/// They never compare log terms with the current term, or this log with a peer's, since a
+/// rolled-back disk or a faulty peer could fail such checks.
 extension RaftEngine {
     /// The state from before an event, which the invariant checks compare against.
     typealias Marks = (hardState: RaftHardState, commitIndex: UInt64, lastIndex: UInt64, role: Role)

@@ -119,7 +119,7 @@ extension RaftEngine {
         appendMembers(next, emit: emit)
     }
 
-    /// Whether a member's log is so near to this leader's that it may vote.
+    /// Whether a member's log is complete enough for it to become a voter.
     package func hasCaughtUp(_ node: NodeID) -> Bool {
         if configuration.mutation.isOn(.promotesAtOnce) { return true }
         guard let progress = leading?.progress[node] else { return node == id }

@@ -1,16 +1,16 @@
 import Model
 
-/// Quiescence: an idle leader announces a longer heartbeat interval, and answers if asked.
+/// Quiescence: an idle leader sends fewer heartbeats, until a follower asks for one.
 ///
-/// Safety does not depend on it. Votes and reads need the usual majorities; how long a follower
-/// trusts a silent leader affects only when it campaigns or grants votes.
+/// Safety does not depend on it: votes and reads still need majorities. It only changes when a
+/// follower campaigns or grants votes.
 extension RaftEngine {
     // MARK: The leader
 
     /// Whether nothing is in flight, and all responsive members have the whole log.
     ///
-    /// A missed heartbeat prevents quiescence: `LockNode` sends the next over a stream, in the old
-    /// format.
+    /// A missed heartbeat makes this false, so that `LockNode` sends the next one over a stream, in
+    /// the format that older versions read.
     var isSettled: Bool {
         guard let leading, hasCommittedInTerm, commitIndex == log.lastIndex, !members.isJoint,
             leading.change == nil, leading.transferTarget == nil
@@ -34,8 +34,7 @@ extension RaftEngine {
             }
     }
 
-    /// Delays the next heartbeat by the announced quiescence interval, or brings it forward when
-    /// there is work.
+    /// Schedules the next heartbeat: after the quiescence interval if idle, otherwise soon.
     mutating func scheduleHeartbeat(at now: Instant) {
         guard role == .leader, let leading, configuration.quiescenceInterval > .zero else { return }
         if leading.quiescence > .zero, isSettled, isRoundAnswered {
@@ -48,9 +47,10 @@ extension RaftEngine {
 
     // MARK: Doubts
 
-    /// Cuts the wait for a quiescent leader to the normal timeout, and asks it for a heartbeat.
+    /// Stops granting a quiescent leader extra time, and asks it for a heartbeat.
     ///
-    /// Other voters are told to do the same, so they can elect a new leader in time.
+    /// The other voters also return to the normal election timeout, so that a dead leader is
+    /// replaced in time.
     mutating func doubtLeader(at now: Instant, emit: (RaftEffect) -> Void) {
         guard expectLeaderSoon(at: now) else { return }
         for peer in voterPeers { send(.leaderMissed, to: peer, emit: emit) }
@@ -74,7 +74,7 @@ extension RaftEngine {
         }
     }
 
-    /// Cuts the wait for a quiescent leader to the normal timeout; returns whether it was longer.
+    /// Shortens a quiescence-extended election timeout to normal; returns whether it changed.
     private mutating func expectLeaderSoon(at now: Instant) -> Bool {
         let soon = now + configuration.electionTimeout
         guard role == .follower, leader != nil, leaderHeardUntil > soon else { return false }

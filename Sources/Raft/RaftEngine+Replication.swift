@@ -2,9 +2,8 @@ package import Model
 
 /// The leader's log replication and commits. Source: paper §5.3, §7.
 ///
-/// Entries in flight are not resent on a timer, since a slow link would carry only duplicates.
-/// Instead, a heartbeat names the last entry sent and follows it on an ordered channel, so the
-/// reply shows what has arrived.
+/// Entries are not resent on a timer, since duplicates would fill a slow link. Instead, each
+/// heartbeat names the last entry sent. The channel is ordered, so the reply shows any loss.
 extension RaftEngine {
     /// Sends new entries to everybody whose window has room.
     mutating func replicate(emit: (RaftEffect) -> Void) {
@@ -101,14 +100,14 @@ extension RaftEngine {
         else { return }
         take(round, into: &progress)
         progress.inflight.removeAll { $0 <= matchIndex }
-        // Entries sent while probing were lost if this reply is to a later heartbeat.
+        // Probing is over: any entries still in flight may be lost, so stop waiting for them.
         if progress.isProbing { progress.inflight = [] }
         progress.isProbing = false
         progress.snapshot = nil
         progress.matchIndex = max(progress.matchIndex, matchIndex)
         progress.nextIndex = max(progress.nextIndex, progress.matchIndex + 1)
         leading?.progress[peer] = progress
-        // Skip counting for entries that are already committed, as in half of all replies.
+        // Count only if the commit index can advance, which skips half of all replies.
         if matchIndex > commitIndex { commitByCounting(at: now, emit: emit) }
         guard role == .leader else { return }
         sendAppend(to: peer, isHeartbeat: false, emit: emit)
@@ -123,16 +122,15 @@ extension RaftEngine {
     ) {
         guard role == .leader, var progress = leading?.progress[peer] else { return }
         take(round, into: &progress)
-        // An answer to an older message says nothing new.
+        // Ignore rejections of outdated appends.
         if previousIndex > progress.matchIndex, previousIndex < progress.nextIndex {
             progress.nextIndex = max(
                 progress.matchIndex + 1, min(previousIndex, hintIndex.saturatingSuccessor))
             progress.isProbing = true
             progress.inflight = []
         } else if hintIndex < progress.matchIndex, previousIndex == progress.matchIndex {
-            // The follower denies entries that it acknowledged: its disk was rolled back, or the
-            // reply is stale and it will acknowledge again. Commits stand; the lock decides who may
-            // vote.
+            // The follower lacks entries that it acknowledged (a rolled-back disk, or a stale
+            // reply), so probe again. Commits stand, and the lock decides if it may still vote.
             progress.matchIndex = 0
             progress.nextIndex = hintIndex + 1
             progress.isProbing = true

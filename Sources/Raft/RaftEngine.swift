@@ -72,7 +72,7 @@ package struct RaftEngine: Sendable {
     /// The first entry that is not compacted away.
     package var firstIndex: UInt64 { log.firstIndex }
 
-    /// The highest term: no node campaigns from it, and messages with higher terms are dropped.
+    /// The highest term: a node that has reached it cannot campaign, and higher ones are ignored.
     package static let termMax = UInt64.max / 2
 
     /// The last entry that is known to be on this node's disk.
@@ -173,10 +173,10 @@ package struct RaftEngine: Sendable {
         emit(.send(RaftMessage(term: term, content), to: peer))
     }
 
-    /// The election timeout; it doubles with each term that commits nothing.
+    /// The election timeout, doubled for each term that commits nothing.
     ///
-    /// An election takes two disk writes in sequence, so slow disks would otherwise never finish
-    /// one.
+    /// An election needs two disk writes in a row, so on slow disks every election could otherwise
+    /// time out.
     var patience: Duration {
         let failures = min(max(term - min(workingTerm, term), 1) - 1, Self.doublingsMax)
         return configuration.electionTimeout * (1 << Int(failures))

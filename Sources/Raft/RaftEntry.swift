@@ -40,7 +40,7 @@ package struct RaftEntry: Hashable, Sendable {
 /// While `outgoingVoters` is not empty the configuration is joint, and every decision needs a
 /// majority of both sets. Learners only receive the log. Source: Raft paper, section 6.
 package struct RaftMembers: Hashable, Sendable {
-    /// The voters, sorted; the new ones while a change is joint.
+    /// The voters, sorted; during a change, the new ones.
     package var voters: [NodeID]
     /// The voters before the change, sorted; empty unless a change is joint.
     package var outgoingVoters: [NodeID]
@@ -71,7 +71,7 @@ package struct RaftMembers: Hashable, Sendable {
         voters.contains(node) || outgoingVoters.contains(node)
     }
 
-    /// Whether the voters that satisfy `holds` are a majority, of both sets while joint.
+    /// Whether a majority of voters satisfy `holds`; a joint configuration needs both majorities.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         func majority(of nodes: [NodeID]) -> Bool {
             nodes.isEmpty || nodes.count(where: holds) > nodes.count / 2

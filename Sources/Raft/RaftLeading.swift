@@ -8,7 +8,7 @@ struct RaftLeading: Sendable {
         var matchIndex: UInt64 = 0
         /// The next entry to send.
         var nextIndex: UInt64
-        /// Whether `nextIndex` is a guess: then one message at a time is sent.
+        /// Whether `nextIndex` is a guess, so only one append may be in flight.
         var isProbing = true
         /// The last index of each unacknowledged append that carried entries.
         var inflight: [UInt64] = []
@@ -45,12 +45,12 @@ struct RaftLeading: Sendable {
     var progress: [NodeID: Progress] = [:]
     /// The current heartbeat round; replies echo it.
     var round: UInt64 = 0
-    /// When the last heartbeat round began; `quiescence` is the idle interval it announced.
+    /// When the last heartbeat round began; `quiescence` is the pause that this round announced.
     var roundBegan: Instant
     var quiescence: Duration = .zero
     /// The deadline for starting the next round, set by batched reads.
     var roundDue: Instant?
-    /// The round at which the current check-quorum period began; it ends at `quorumDeadline`.
+    /// The first round of the current check-quorum period, which ends at `quorumDeadline`.
     var quorumRound: UInt64 = 0
     var quorumDeadline: Instant
     var reads: [Read] = []

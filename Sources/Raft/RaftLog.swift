@@ -1,6 +1,6 @@
 import Model
 
-/// The state of an application at a point of the log, in place of the entries before it.
+/// The application's state at a log index; it replaces the entries up to there.
 package struct RaftSnapshot: Hashable, Sendable {
     /// The index of the last entry covered; 0 for none.
     package var index: UInt64
@@ -30,7 +30,7 @@ package struct RaftSnapshot: Hashable, Sendable {
 struct RaftLog {
     private(set) var snapshot: RaftSnapshot
     private var entries: [RaftEntry]
-    /// The cumulative size at the end of each entry, starting from `compactedSizeBytes`.
+    /// For each entry, the total size of the log up to its end, compacted entries included.
     private var endsBytes: [UInt64]
     /// The total size of the compacted entries.
     private var compactedSizeBytes: UInt64 = 0

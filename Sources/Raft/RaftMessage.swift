@@ -8,7 +8,7 @@ package struct RaftMessage: Hashable, Sendable {
     package enum Content: Hashable, Sendable {
         /// Asks whether the receiver would vote; changes no state (Raft thesis §9.6).
         case preVoteRequest(lastIndex: UInt64, lastTerm: UInt64)
-        /// Answers `preVoteRequest`, with the term that was asked for when granted.
+        /// Answers `preVoteRequest`; a grant carries the requested term.
         case preVoteReply(isGranted: Bool)
         /// Requests a vote (paper §5.2); `isTransfer` if the leader asked for the election.
         case voteRequest(lastIndex: UInt64, lastTerm: UInt64, isTransfer: Bool)
@@ -22,9 +22,11 @@ package struct RaftMessage: Hashable, Sendable {
             round: UInt64, quiescence: Duration = .zero)
         /// The log agrees with the leader's up to `matchIndex`, and that much is on disk.
         case appendReply(matchIndex: UInt64, round: UInt64)
-        /// The entry at `previousIndex` differs or is missing; retry from `hintIndex` at most.
+        /// Rejects an append because the entry at `previousIndex` differs or is missing.
+        ///
+        /// The leader should retry from `hintIndex` or earlier.
         case appendReject(previousIndex: UInt64, hintIndex: UInt64, round: UInt64)
-        /// A part of the snapshot that ends at (index, term), from `offset` of `totalBytes` on.
+        /// The part at `offset` of a snapshot of `totalBytes` that ends at (index, term).
         case snapshot(
             index: UInt64, term: UInt64, members: RaftMembers, offset: UInt64, totalBytes: UInt64,
             chunk: [UInt8], round: UInt64)

@@ -8,13 +8,14 @@ package enum RaftEvent: Sendable {
     case persisted(RaftTicket)
     /// Appends a command to the log; answered by `proposed` or `dropped`.
     ///
-    /// With `canWait`, it is sent to a member once that member acknowledges the appends in flight,
-    /// or with any earlier message. This batches appends and writes (thesis §10.2.2).
+    /// With `canWait`, a member with appends in flight gets the command only with its next append.
+    /// This batches appends and writes (thesis §10.2.2).
     case propose([UInt8], context: UInt64, canWait: Bool = false)
     /// The leader should change the voters to these; ignored while another change is under way.
     case proposeMembers(voters: [NodeID])
-    /// Requests the index at which a read is linearizable; answered by `readReady` or
-    /// `readDropped`, after a heartbeat round that starts no later than `within` from now.
+    /// Requests the index for a linearizable read; answered by `readReady` or `readDropped`.
+    ///
+    /// The confirming heartbeat round may be delayed by up to `within`.
     case readIndex(context: UInt64, within: Duration = .zero)
     /// Supplies a snapshot as of `upTo`, so that entries up to there can be dropped.
     case compact(upTo: UInt64, snapshot: [UInt8])
@@ -63,20 +64,21 @@ package struct RaftConfiguration: Hashable, Sendable {
     package var heartbeatInterval: Duration
     /// The shortest silence after which a follower campaigns.
     ///
-    /// At least ten round trips, and several heartbeats. The wait is drawn between this and twice this.
+    /// It should cover at least ten round trips and several heartbeats. The actual wait is random,
+    /// between this and twice this.
     package var electionTimeout: Duration
     /// How long an idle leader may be silent; zero means `heartbeatInterval`.
     ///
     /// At most `RaftMessage.quiescenceMax`. A leader's failure can go unnoticed for this long,
     /// unless a node raises `RaftEvent.doubtLeader`.
     package var quiescenceInterval: Duration
-    /// The most `append` messages with entries that wait for one follower's answer.
+    /// The most unacknowledged appends with entries per follower.
     package var inflightMax = 8
     /// The most entries in one `append`; 1...`RaftMessage.entriesCountMax`.
     package var batchCountMax = RaftMessage.entriesCountMax
     /// The most bytes in one part of a snapshot; 1...`RaftMessage.chunkSizeBytesMax`.
     package var chunkSizeBytes = RaftMessage.chunkSizeBytesMax
-    /// The most entries that are in a leader's log, but not committed; more are dropped.
+    /// The most uncommitted entries; further proposals are dropped.
     package var uncommittedMax: UInt64 = 65_536
     /// The most bytes of uncommitted entries, so that a cut-off leader cannot fill its memory.
     package var uncommittedSizeBytesMax: UInt64 = 64 << 20

@@ -18,8 +18,7 @@ struct RaftStorageQueue {
 
     /// The first index whose entry may differ on disk; `UInt64.max` for none.
     ///
-    /// An entry that was replaced during its write and later restored is durable only after its
-    /// last write, because the writes in between remove it again.
+    /// Every pending write counts, since it may remove an entry that a later write restores.
     var firstUnwrittenIndex: UInt64 {
         min(write.firstChangedIndex, outstanding.first?.firstChangedIndex ?? .max)
     }
@@ -65,7 +64,7 @@ struct RaftStorageQueue {
     }
 }
 
-/// A snapshot of which not all parts have arrived yet.
+/// A partly received snapshot.
 struct RaftIncomingSnapshot {
     /// The sending leader's term; another leader may split the snapshot differently.
     var leaderTerm: UInt64

@@ -4,9 +4,9 @@ package import Model
 
 /// Runs containers under `conmon` and an OCI runtime, so that they outlive the daemon.
 ///
-/// It routes commands and notices through each container's `ContainerStateMachine` to the components.
-/// Commands of one container are performed in order; containers are independent of each other.
-/// Everything that may block runs on threads of its own, never on Swift's cooperative ones.
+/// Each container's commands and events go through its `ContainerStateMachine` in order,
+/// independently of other containers. Blocking work runs on dedicated threads, never on Swift's
+/// cooperative ones.
 package final class ContainerRunner: @unchecked Sendable {
     /// The containers' events, in order for each container.
     package let events: AsyncStream<(ContainerID, ContainerEvent)>
@@ -161,24 +161,24 @@ package final class ContainerRunner: @unchecked Sendable {
         return try hostRoot.acquire(for: nil)
     }
 
-    /// Sets the CLOCK_BOOTTIME deadline by which the guards kill or freeze all lease-bound
-    /// containers, even if this process is gone or frozen; returns at once.
+    /// Sets the `CLOCK_BOOTTIME` deadline for lease-bound containers; returns at once.
     ///
-    /// No lease-bound container can be created until this is called.
+    /// At the deadline, the guards kill or freeze them, even if this process is gone or frozen. No
+    /// such container can be created before the first call.
     package func arm(until deadline: Instant) {
         guards.killing.want(deadline)
         guards.pausing.want(deadline)
         pauses.findFrozen()
     }
 
-    /// Calls `answer` once the guard has the last `arm` deadline, or if there is no guard.
+    /// Calls `answer` once the guard confirms the last `arm`, or if there is no guard.
     ///
     /// It is never called if the guard does not reply.
     package func confirmGuard(then answer: @escaping @Sendable () -> Void) {
         guards.confirm(then: answer)
     }
 
-    /// Adopts an earlier daemon's containers; `events` reports none of them before this.
+    /// Adopts an earlier daemon's containers, and starts reporting their events.
     ///
     /// Orphaned files are removed, large layers in the background.
     package func recover() -> [AdoptedContainer] {
@@ -297,11 +297,11 @@ package final class ContainerRunner: @unchecked Sendable {
         of id: ContainerID, _ files: TaskFiles?,
         _ handler: @escaping @Sendable (AttemptOutputs) -> Void
     ) {
-        // Do not queue behind a creation: it may hang, and has no outputs.
+        // A container still being created has no outputs and may hang, so bypass its queue.
         (table.queuePastCreation(of: id) ?? DispatchQueue(label: "magpie.outputs")).async {
             [self] in
             let paths = paths(id)
-            // The log first: it may explain why the files do not fit.
+            // Store the log first: it may explain why the outputs do not fit.
             let log = logs.store(paths)
             var outputs = work.store(files, paths, limits: runtime.processes.limitEvents(of: paths))
             outputs.log = log

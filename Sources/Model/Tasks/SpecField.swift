@@ -1,8 +1,8 @@
-/// One tagged field of a `TaskSpec` on the wire and on disk; encoding and decoding both follow from it.
+/// A tagged field of a `TaskSpec`, with its encoding on the wire and on disk.
 ///
-/// The rows are in `TaskSpec.fields` and `ContainerOptions.fields`. A tag is never reused, and a
-/// field whose content changes its meaning gets a new one. From 20 on, use an even tag if a node that
-/// does not know the field must not run the task, and an odd tag if it may ignore the field.
+/// See `TaskSpec.fields` and `ContainerOptions.fields`. Never reuse a tag: a field whose meaning
+/// changes gets a new one. From 20 on, use an even tag if a node that does not know the field must
+/// not run the task, and an odd tag if it may ignore the field.
 struct SpecField: Sendable {
     typealias Property<Value> = WritableKeyPath<TaskSpec, Value>
 
@@ -57,7 +57,7 @@ struct SpecField: Sendable {
         flag(tag, property, is: true)
     }
 
-    /// A two-valued property: `set` is written as the byte 1, and the default is omitted.
+    /// A two-valued property, written as the byte 1 if it equals `set`, and else omitted.
     static func flag<Value: Equatable & Sendable>(
         _ tag: UInt64, _ property: Property<Value>, is set: Value
     ) -> SpecField {
@@ -71,10 +71,10 @@ struct SpecField: Sendable {
     }
 }
 
-/// Where a stored property lies in a spec.
+/// A stored property's byte offset in a spec.
 ///
-/// Following a key path at run time copies the whole spec for each field, which halves the speed of
-/// the task table. So each key path is turned into an offset once.
+/// Following a key path copies the whole spec for each field, which halves the task table's speed.
+/// So each key path is turned into an offset once.
 private struct Slot<Value>: Sendable {
     private let offset: Int
 

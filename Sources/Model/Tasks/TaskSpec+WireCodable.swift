@@ -3,7 +3,7 @@ extension TaskSpec: WireCodable {
     package static let sizeBytesMax = 256 << 10
     /// The longest single text in a spec, in bytes.
     package static let textSizeBytesMax = 128 << 10
-    /// How many arguments, variables, volumes or constraints a spec may have of each.
+    /// The length limit for each list: arguments, variables, volumes and constraints.
     package static let listCountMax = 4096
 
     private static let taskFields = fields.sorted { $0.tag < $1.tag }
@@ -12,7 +12,7 @@ extension TaskSpec: WireCodable {
     private static let fieldsByTag = Dictionary(
         uniqueKeysWithValues: allFields.map { ($0.tag, $0) })
 
-    /// Writes tagged fields in rising order, those at their default left out.
+    /// Writes the non-default fields, in order of their tags.
     package func encode(into writer: inout ByteWriter) {
         guard !unknownFields.isEmpty else { return writer.counted(encodeKnownFields) }
         var known = ByteWriter()
@@ -41,9 +41,9 @@ extension TaskSpec: WireCodable {
         self = spec
     }
 
-    /// Whether other nodes, and this one after a restart, can read the spec as it is.
+    /// Whether the spec survives encoding and decoding unchanged.
     ///
-    /// A spec beyond the bounds of its codec could be written, but never be read again.
+    /// A spec over the codec's limits can be written, but no peer or restarted node could read it.
     package var isReadable: Bool {
         let bytes = encoded
         return bytes.count <= TaskSpec.sizeBytesMax && (try? TaskSpec(decoding: bytes)) == self
@@ -51,12 +51,10 @@ extension TaskSpec: WireCodable {
 }
 
 extension TaskSpec {
-    /// Tags of fields that a newer version wrote and that change what the task means: a node that
-    /// does not know them must not run it.
+    /// The tags of unknown, newer fields that prevent this node from running the task.
     ///
-    /// From tag 20 on, the node that runs the task must understand even tags, and may ignore odd
-    /// ones. A field whose content gets a new meaning gets a new tag. The list is capped, since it
-    /// is displayed.
+    /// From tag 20 on, even tags must be understood, and odd ones may be ignored. A field whose
+    /// meaning changes gets a new tag. The list is capped, since it is displayed.
     package var fieldsNotUnderstood: [UInt64] {
         var reader = ByteReader(unknownFields)
         var tags: [UInt64] = []

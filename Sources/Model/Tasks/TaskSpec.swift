@@ -4,12 +4,11 @@ package struct TaskSpec: Hashable, Sendable {
     package var command: [String]
     /// `KEY=VALUE` settings of the task's environment, in the user's order.
     package var environment: [String] = []
-    /// The directory in which the program starts, inside the container; `nil` for the image's own,
-    /// else `/`.
+    /// The program's initial directory; `nil` for the image's, or `/` if it has none.
     package var workingDirectory: String?
     /// Where the container's root file system comes from.
     package var rootfs: RootFilesystem = .host
-    /// The task's reservation, which is also its limit except as listed in `unnamedLimits`.
+    /// The resources reserved for the task; they are also its limits, unless in `unnamedLimits`.
     package var resources: Resources = .defaultRequest
     /// How many processes and threads the task may have, 1 or more; see `pidsLimit`.
     package var pidsMax: UInt32 = 512
@@ -38,11 +37,11 @@ package struct TaskSpec: Hashable, Sendable {
     package var name: String?
     /// `KEY=VALUE` labels for finding the task.
     package var labels: [String] = []
-    /// What the task finds in `/work`; `nil` when it has no such folder.
+    /// The task's files in `/work`; `nil` if it has no `/work`.
     package var files: TaskFiles?
-    /// The local paths of the folder sent as `/work`; in the container they link to `/work`.
+    /// The client's paths to the folder sent as `/work`; the container symlinks them to `/work`.
     package var localPaths: [String] = []
-    /// The submitter's home; paths sent from below it are also linked below the task's home.
+    /// The submitter's home; folders sent from it get matching symlinks in the task's home.
     package var localHome: String?
     /// The settings in `environment` that the client added; they are not secret.
     package var localVariables: [String] = []
@@ -66,7 +65,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var replacesInWords = false
     /// The `NAME=VALUES` settings of an array's `Grid`.
     package var grid: [String] = []
-    /// The tasks that it waits for.
+    /// The tasks that this task waits for.
     package var dependencies: [Dependency] = []
     /// The earlier arrays that this one retries, oldest first; only those with output files.
     package var retried: [RetriedArray] = []
@@ -74,7 +73,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var submitter: String?
     /// The task or array whose socket submitted this task; only used to explain waits.
     package var submittingTask: TaskID?
-    /// Whether the task has an API socket and its original submitter's role is above `user`.
+    /// Whether the task has an API socket, and was first submitted by a role above `user`.
     package var hasTrustedSubmitter = false
     /// The Unix user as which the task accesses node files and network; set at submission.
     package var account: UnixAccount?
@@ -93,7 +92,7 @@ package struct TaskSpec: Hashable, Sendable {
     /// Fields written by a newer version, kept as they came so that they are passed on.
     package var unknownFields: [UInt8] = []
 
-    /// The wire tag and format of each property but `options`; see `SpecField` for how to choose a tag.
+    /// The wire tag and format of each property except `options`; `SpecField` explains tags.
     static let fields: [SpecField] = [
         .list(1, \.command, of: text, max: listCountMax),
         .list(2, \.environment, of: text, max: listCountMax),

@@ -1,7 +1,7 @@
-/// The limits that the user did not set at submission, so the task is not capped there.
+/// The limits that the user did not set, and that are therefore not enforced.
 ///
-/// The spec still carries default values for them. They are the task's reservation, and a node of
-/// an older version, which does not know this set, enforces them as limits.
+/// The spec still has default values for them, which are the task's reservation. Older versions do
+/// not know this set, and enforce those values as limits.
 package struct UnnamedLimits: OptionSet, Hashable, Sendable {
     /// One bit for each limit; unknown bits are kept.
     package let rawValue: UInt8
@@ -32,7 +32,7 @@ extension TaskSpec {
 
     /// How far a measured use exceeds the task's reservation.
     ///
-    /// Zero for a resource that the user named: the kernel enforces it, and any excess is noise.
+    /// Zero where the user set a limit: the kernel enforces it, so any excess is noise.
     package func overuse(at use: Resources) -> Resources {
         let excess = use.left(after: resources)
         return Resources(

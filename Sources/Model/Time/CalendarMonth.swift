@@ -2,7 +2,7 @@
 ///
 /// Source: Hinnant, "chrono-Compatible Low-Level Date Algorithms".
 package struct CalendarMonth {
-    /// The year; 0 is the one before 1.
+    /// The year; 0 is 1 BC.
     package let year: Int
     /// 1 for January.
     package let number: Int
@@ -13,7 +13,7 @@ package struct CalendarMonth {
         self.number = number
     }
 
-    /// The month of a day.
+    /// The month that contains a day.
     package init(containing day: Int) {
         let (era, dayOfEra) = (day + 719_468).flooredQuotient(by: 146_097)
         let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365

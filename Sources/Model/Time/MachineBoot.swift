@@ -1,7 +1,7 @@
 /// Identifies one boot of the machine, from which its monotonic clock counts.
 ///
-/// A stored `Instant` is valid only until the machine reboots. Store this value in the same row:
-/// written separately, either could be on disk without the other.
+/// A stored `Instant` is valid only until a reboot. Store this value in the same row as the
+/// instant, so that neither can be on disk without the other.
 package struct MachineBoot: Hashable, Sendable {
     /// A hash of the kernel's boot ID; zero if unknown.
     package var value: UInt64

@@ -1,4 +1,4 @@
-/// Converts the monotonic clock to the time of day, by this node's own unchecked clock.
+/// Converts monotonic time to wall time, by this node's possibly wrong clock.
 package struct WallClock: Sendable {
     private let reading: WallTime
     private let readAt: Instant

@@ -47,7 +47,9 @@ package final class BlobClient: Sendable {
         return try await run(body, on: connection, socket, destination)
     }
 
-    /// Whether a member answers a blob request on a new connection; old ones may bypass a firewall.
+    /// Whether a member answers a blob request on a new connection.
+    ///
+    /// An existing connection might still work although a firewall now blocks new ones.
     package func canFetch(_ request: BlobRequest, from address: PeerAddress, of node: NodeID) async
         -> Bool
     {

@@ -6,7 +6,7 @@ import NIOCore
 /// Up to `requestsAheadMax` requests may be pipelined. Each reply is read with `nextReply`, and its
 /// bytes with `nextPiece`. The methods throw `BlobTransferError`. The caller verifies the bytes.
 package final class BlobConnection {
-    /// How many requests may wait for their replies; they fit into any socket's buffer.
+    /// The most pipelined requests; few enough to fit any socket buffer.
     package static let requestsAheadMax = 64
 
     /// Whether the peer has answered anything.

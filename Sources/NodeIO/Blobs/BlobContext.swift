@@ -26,8 +26,8 @@ struct BlobContext: Sendable {
 
     /// Prepares a socket for a blob connection.
     ///
-    /// `TCP_USER_TIMEOUT` also fires while the receiver waits for its disk, so it is set to the
-    /// stall time.
+    /// `TCP_USER_TIMEOUT` is set as long as `stallTime`, because it would also fire while a healthy
+    /// receiver waits for its disk.
     func bootstrap(on loop: any EventLoop) -> ClientBootstrap {
         ClientBootstrap(group: loop).connectTimeout(handshakeTime)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)

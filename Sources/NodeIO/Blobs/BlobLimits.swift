@@ -14,17 +14,17 @@ package struct BlobLimits: Sendable {
     package var idleMax = 32
     /// The most bytes that are read or written in one step.
     package var pieceSizeBytesMax = 256 << 10
-    /// The most bytes on their way to all peers together; pieces shrink to stay below it.
+    /// The most bytes in flight to all peers; writes shrink to stay below it.
     package var sendingSizeBytesMax = 8 << 20
-    /// How many connections for forwarded ports are opened in a second.
+    /// The most port-forward connections opened per second.
     ///
-    /// Half of a peer's per-source handshake rate limit, so that the lock can always reconnect.
+    /// Half of the handshake rate that a peer allows, so that the lock can always reconnect.
     package var forwardsPerSecondMax = 50
     /// How long a transfer may make no progress.
     package var stallTime: TimeAmount = .seconds(20)
     /// How long a connection is kept for reuse.
     package var idleTime: TimeAmount = .seconds(60)
-    /// How often each connection is checked for a stall, and its peer for membership.
+    /// How often to check that a connection makes progress and its peer is still a member.
     package var checkTime: TimeAmount = .seconds(1)
 
     /// The default limits.

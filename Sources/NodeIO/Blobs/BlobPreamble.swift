@@ -1,9 +1,9 @@
 import NIOCore
 
-/// The bytes before the TLS handshake that mark a connection as one for blobs.
+/// The bytes before the TLS handshake that mark a blob connection.
 ///
-/// They let the listener move the socket to another event loop before any TLS state exists. The
-/// handshake then confirms the choice (ALPN), so changing these bytes on the way achieves nothing.
+/// They let the listener move the socket to another event loop before any TLS state exists. ALPN
+/// then confirms the protocol, so tampering with them achieves nothing.
 final class BlobPreamble: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -16,7 +16,7 @@ final class BlobPreamble: ChannelInboundHandler {
         case listener(alreadyRead: ByteBuffer)
     }
 
-    /// The preamble; as long as the TLS record prefix that `RecordGate` waits for.
+    /// The preamble; its length equals the prefix that `RecordGate` inspects.
     static let bytes = Array("BLOBS\n".utf8)
 
     private let role: Role

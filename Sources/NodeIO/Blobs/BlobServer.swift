@@ -43,7 +43,7 @@ final class BlobServer: Sendable {
     private let provider: any BlobProvider
     /// The open connections; `nil` once the server is closed.
     private let peers = Mutex<[ObjectIdentifier: Peer]?>([:])
-    /// The connections now used for port forwarding; their handler limits their number.
+    /// The port-forward connections; the forward handler limits their number.
     private let forwarded = Mutex<[ObjectIdentifier: BlobSocket]>([:])
     private let forwardHandler = Mutex<ForwardHandler?>(nil)
 
@@ -148,7 +148,7 @@ final class BlobServer: Sendable {
 
     private func serve(_ socket: BlobSocket, of peer: NodeID) async throws {
         let id = ObjectIdentifier(socket)
-        // Wait longer than the peer's idle timeout, so the peer never reuses a closing connection.
+        // Use a longer idle timeout than the peer, so that it never reuses a closing connection.
         let patience = context.limits.idleTime + context.limits.stallTime
         while true {
             let bytes = try await socket.read(BlobRequest.sizeBytes, patience: patience)

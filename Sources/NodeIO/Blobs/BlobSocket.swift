@@ -23,7 +23,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
     private var heldBytes = 0
     private var isReadingPaused = false
     private var pending: Read?
-    /// The pending read or write's last progress and timeout; `nil` if none is pending.
+    /// The last progress and the timeout of the pending read or write, if any.
     private var wait: (since: NIODeadline, patience: TimeAmount)?
     private var failure: BlobTransferError?
     /// Whether received bytes go to the next handler instead of an async task.
@@ -100,7 +100,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
     }
 
     func read(context: ChannelHandlerContext) {
-        // A closing connection must still read the TLS shutdown.
+        // After a failure, keep reading to receive the TLS shutdown.
         isReadingPaused = heldBytes >= BlobSocket.heldBytesMax && failure == nil
         if !isReadingPaused { context.read() }
     }

@@ -2,9 +2,9 @@ import Synchronization
 
 /// Limits how many transfers run at once; the others wait their turn, in order.
 package final class TransferSlots: Sendable {
-    /// The right to run one transfer, until this object is released.
+    /// Permission to run one transfer.
     ///
-    /// `deinit` frees the slot, since the server may drop a response body unwritten.
+    /// `deinit` frees the slot, since the server may drop a response without writing it.
     package final class Slot: Sendable {
         private let slots: TransferSlots
 

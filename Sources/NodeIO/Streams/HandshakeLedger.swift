@@ -3,9 +3,9 @@ import Model
 
 /// Limits incoming TLS handshakes and unauthenticated peers.
 ///
-/// Peers are anonymous until their handshake ends, so slots are shared by source address. When all
-/// are taken, the oldest handshake of the source with the most is dropped. A flooding source thus
-/// loses its own slots, and a member's handshake takes only milliseconds.
+/// Peers are anonymous during a handshake, so slots are counted per source address. When all are
+/// taken, the source with the most loses its oldest handshake. A flooding source thus loses its own
+/// slots, while a member's handshake is over in milliseconds.
 struct HandshakeLedger {
     /// A connection's number; later connections have higher ones.
     typealias ID = UInt64

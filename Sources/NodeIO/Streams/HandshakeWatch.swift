@@ -11,7 +11,7 @@ final class HandshakeWatch: ChannelInboundHandler {
     private var timer: Scheduled<Void>?
     private var hasEnded = false
 
-    /// `ended` is called once, with `nil` when both ends have proven their keys.
+    /// Calls `ended` once, with a refusal, or with `nil` if the handshake succeeded.
     init(
         limit: TimeAmount, speaking protocolName: String = StreamIdentity.protocolName,
         ended: @escaping (StreamRefusal?) -> Void

@@ -6,8 +6,8 @@ import NIOSSL
 
 /// A connection to one peer, identified by address and node ID, with a bounded send queue.
 ///
-/// It is opened on demand, or lent by the listener if the peer has opened one. Everything happens
-/// on the transport's event loop.
+/// If the peer has already connected to this node, that socket is reused; otherwise one is opened
+/// on demand. Everything happens on the transport's event loop.
 final class PeerConnection: @unchecked Sendable {
     struct Destination: Hashable {
         var address: PeerAddress
@@ -31,7 +31,7 @@ final class PeerConnection: @unchecked Sendable {
     /// This node's advertised address.
     private let place: PeerAddress
     private let hooks: TransportHooks
-    /// Called once, when the connection is of no use any more.
+    /// Called once, when the connection has ended.
     private let ended: (PeerConnection) -> Void
     private var state = State.idle
     /// Whether the peer opened the connection, and will close it.
@@ -111,7 +111,7 @@ final class PeerConnection: @unchecked Sendable {
         return lastUsed + (isLent ? limits.answerTime : limits.idleTime) < .now()
     }
 
-    /// Closes the connection, but leaves a lent channel open.
+    /// Ends the connection; closes the socket only if this node opened it.
     func close() {
         if case .open(let channel) = state, !isLent { channel.close(promise: nil) }
         end()

@@ -1,6 +1,6 @@
 import NIOCore
 
-/// Passes a stream that starts like TLS, and hands over one that starts with `BlobPreamble`.
+/// Routes a new stream by its first bytes: TLS continues, and `BlobPreamble` goes to `handOver`.
 ///
 /// Any other stream is closed at once, without a reply.
 ///

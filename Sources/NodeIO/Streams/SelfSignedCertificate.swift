@@ -13,7 +13,7 @@ package struct SelfSignedCertificate: Sendable {
     /// The key in DER (PKCS #8).
     package let keyDER: [UInt8]
 
-    /// Makes the certificate of the Ed25519 key that belongs to a seed of 32 bytes.
+    /// Makes a certificate for the Ed25519 key with this 32-byte seed.
     ///
     /// Source: RFC 8410.
     package init(ed25519Seed seed: [UInt8], name: String) throws {
@@ -57,7 +57,7 @@ package struct SelfSignedCertificate: Sendable {
     /// Source: RFC 5280, section 4.1.2.5.
     private static let noEnd = Date(timeIntervalSince1970: 253_402_300_799)
 
-    /// The chain, of this certificate alone.
+    /// A chain of only this certificate.
     package func chain() throws -> [NIOSSLCertificateSource] {
         [.certificate(try NIOSSLCertificate(bytes: der, format: .der))]
     }

@@ -20,7 +20,7 @@ package struct StreamIdentity: Sendable {
     /// The ALPN protocol name of blob connections.
     static let blobProtocolName = "magpie-blobs/1"
 
-    /// Makes the identity that belongs to a node's secret seed of 32 bytes.
+    /// Derives the identity from a node's 32-byte secret seed.
     package init(seed: [UInt8]) throws {
         id = NodeKey(seed: seed).id
         let certificate = try SelfSignedCertificate(ed25519Seed: seed, name: "magpie")

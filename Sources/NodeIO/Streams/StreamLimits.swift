@@ -18,20 +18,22 @@ package struct StreamLimits: Sendable {
     package var handshakeTime: TimeAmount = .seconds(3)
     /// The most connections from unauthenticated peers.
     package var unauthenticatedMax = 64
-    /// The timeout for unauthenticated peers: enough to ask to join; the reply takes another path.
-    package var unauthenticatedTime: TimeAmount = .seconds(10)
-    /// How long sent data may stay unacknowledged before the connection is closed; the next frame
-    /// opens another.
+    /// How long an unauthenticated peer may stay connected.
     ///
-    /// After a two-minute outage the kernel would wait two minutes between retransmissions, but a
-    /// lease, which is renewed over streams, lapses after 20 s. This timeout allows five tries,
-    /// enough for 20% packet loss. A peer that is frozen for longer with a full receive buffer is
-    /// reconnected.
+    /// It only needs time to send a join request, since the reply takes another path.
+    package var unauthenticatedTime: TimeAmount = .seconds(10)
+    /// How long sent data may stay unacknowledged before the connection is closed.
+    ///
+    /// The next frame reconnects. Otherwise, after a long outage, TCP could wait two minutes to
+    /// retransmit, and the lease, which is renewed over streams, would lapse after 20 s. This
+    /// timeout allows five tries, enough for 20% packet loss. It also disconnects a frozen peer
+    /// whose receive buffer is full.
     package var lossTime: TimeAmount = .seconds(5)
     /// How long a connection that this node does not use stays open.
     package var idleTime: TimeAmount = .minutes(3)
-    /// How long after its last use a peer's connection is reused for sending; the peer's own idle
-    /// timeout is much longer.
+    /// How long an idle incoming connection may still be used for sending.
+    ///
+    /// This is well below `idleTime`, after which the peer closes it.
     var answerTime: TimeAmount { .nanoseconds(idleTime.nanoseconds / 2) }
     /// How long an incoming connection may be silent; a live peer would close it much sooner.
     package var silenceTime: TimeAmount = .minutes(10)

@@ -3,7 +3,7 @@ import Gossip
 import Model
 import NIOCore
 
-/// Manages incoming connections, which also carry replies once the peer has sent its address.
+/// Manages incoming connections, and sends replies on those whose peer gave its address.
 ///
 /// Everything happens on the transport's event loop.
 final class StreamListener: @unchecked Sendable {
@@ -35,7 +35,7 @@ final class StreamListener: @unchecked Sendable {
     /// The newest connection of each peer that has sent its listening address.
     private var ofPlace: [PeerConnection.Destination: HandshakeLedger.ID] = [:]
     private let blobs: BlobServer?
-    /// Blob connections whose handshake continues in the blob server; they keep their ledger slots.
+    /// Connections handed to the blob server; they keep their handshake slots meanwhile.
     private var handedOver: [HandshakeLedger.ID: EventLoopFuture<any NIOCore.Channel>] = [:]
 
     init(limits: StreamLimits, hooks: TransportHooks, blobs: BlobServer? = nil) {
@@ -97,12 +97,12 @@ final class StreamListener: @unchecked Sendable {
         try pipeline.addHandler(
             FrameReader(
                 sizeBytesMax: { [self] in frameSizeBytesMax(on: id) },
-                // Do not count a refusal for a connection that was already closed and counted.
+                // If this node closed the connection, its refusal was already counted.
                 refuse: { [self] in if connections[id] != nil { hooks.refused($0) } },
                 deliver: { [self] in heard($0, on: id) }))
     }
 
-    /// Gives the blob server a duplicate of a connection's socket, which outlives the channel here.
+    /// Gives the blob server a duplicate of the socket, which outlives this channel.
     private func handOver(
         _ id: HandshakeLedger.ID, alreadyRead bytes: ByteBuffer, as identity: StreamIdentity
     ) {
@@ -125,7 +125,7 @@ final class StreamListener: @unchecked Sendable {
         guard handedOver[id] == nil else { return }
         guard refusal == nil, let key = connections[id]?.key else {
             ledger.end(id)
-            // A connection that this node closed on purpose was already counted.
+            // If this node closed the connection, its refusal was already counted.
             if let refusal, connections[id] != nil { hooks.refused(refusal) }
             return
         }
@@ -161,14 +161,14 @@ final class StreamListener: @unchecked Sendable {
     /// Records a peer's listening address; replies to it then use only this connection.
     private func listens(at place: PeerAddress, _ node: NodeID, _ id: HandshakeLedger.ID) {
         let destination = PeerConnection.Destination(address: place, node: node)
-        // The peer's older connection may have died unnoticed.
+        // Stop using the peer's older connection, which may have died unnoticed.
         if let older = ofPlace[destination] { connections[older]?.answering?.end() }
         ofPlace[destination] = id
         connections[id]?.place = destination
     }
 
-    /// Lends `peer` an incoming connection from `destination`, unless it is about to go idle or was
-    /// opened under an older key of this node.
+    /// Lets `peer` send on an incoming connection from `destination`, unless that is about to time
+    /// out or used this node's older key.
     func lend(
         _ destination: PeerConnection.Destination, to peer: PeerConnection, as own: NodeID
     ) {
@@ -196,7 +196,7 @@ final class StreamListener: @unchecked Sendable {
         for id in silent.keys.sorted() { close(id, for: .silent) }
     }
 
-    /// Closes all connections in parallel, as unresponsive peers are slow; call on the event loop.
+    /// Closes all connections, in parallel since each may be slow; call on the event loop.
     func closeAll(on loop: any EventLoop) -> EventLoopFuture<Void> {
         let channels = connections.values.map(\.channel)
         return EventLoopFuture.andAllComplete(channels.map { $0.close() }, on: loop)

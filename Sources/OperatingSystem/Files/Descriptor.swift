@@ -3,8 +3,8 @@ package import Glibc
 
 /// An open file, folder, pipe or socket, closed with its last reference.
 ///
-/// Its operations return `nil` or `false` and leave the cause in `errno`; callers know the subject.
-/// Threads may share one, except to `close` or `release` it.
+/// On failure, operations return `nil` or `false` and set `errno`; callers word the error. It is
+/// thread-safe, except for `close` and `release`.
 package final class Descriptor: @unchecked Sendable {
     /// The raw file descriptor; negative once it is closed.
     package private(set) var number: Int32
@@ -59,7 +59,7 @@ package final class Descriptor: @unchecked Sendable {
     @discardableResult
     package func close() -> Bool { Glibc.close(release()) == 0 || errno == EINTR }
 
-    /// Hands the number over to a new owner.
+    /// Gives up ownership, and returns the raw descriptor.
     package func release() -> Int32 { exchange(&number, with: -1) }
 
     /// The result of `fstat`.
@@ -70,7 +70,7 @@ package final class Descriptor: @unchecked Sendable {
 
     // MARK: Waiting
 
-    /// Has reads and writes fail with `EAGAIN` where they would wait.
+    /// Makes reads and writes fail with `EAGAIN` instead of blocking.
     package func setNonBlocking() {
         _ = fcntl(number, F_SETFL, fcntl(number, F_GETFL) | O_NONBLOCK)
     }
@@ -97,10 +97,9 @@ package final class Descriptor: @unchecked Sendable {
         return true
     }
 
-    /// Retries a read or write on `EINTR`; with an `event` to poll for, also on `EAGAIN`.
+    /// Retries a read or write on `EINTR`; given an `event`, polls and retries on `EAGAIN` too.
     ///
-    /// Another program that shares the stream, such as one at the other end of an `ssh`, may have
-    /// made it non-blocking.
+    /// Another program that shares the stream, as over `ssh`, may have made it non-blocking.
     private func transfer(awaiting event: Int32?, _ call: () -> Int) -> Int? {
         while true {
             let count = call()

@@ -15,11 +15,11 @@ package struct DiskSpace: Sendable {
 
     /// The free bytes that a node needs for its first start, and to accept tasks.
     package static let sizeBytesMin: UInt64 = 64 << 20
-    /// The free inodes that a node needs to accept tasks: a container uses about a dozen before its
-    /// program starts, and 64 may be claimed at once.
+    /// The free inodes needed to accept tasks: 64 may be claimed at once, and each takes about a
+    /// dozen to start.
     package static let fileCountMin: UInt64 = 1_024
 
-    /// The byte thresholds for stopping tasks on a disk of this size; see `DiskLedger`.
+    /// The `DiskLedger` thresholds, in bytes, at which tasks that fill the disk are stopped.
     package static func thresholds(total: UInt64) -> (
         floor: UInt64, floorMin: UInt64, significant: UInt64
     ) {
@@ -38,7 +38,7 @@ package struct DiskSpace: Sendable {
     init(_ status: statvfs) {
         sizeBytes = UInt64(status.f_bavail) * UInt64(status.f_frsize)
         totalSizeBytes = UInt64(status.f_blocks) * UInt64(status.f_frsize)
-        // btrfs and others have no fixed number of files, and say 0.
+        // File systems without an inode limit, such as btrfs, report 0.
         fileCount = status.f_files == 0 ? nil : UInt64(status.f_favail)
         totalFileCount = UInt64(status.f_files)
         isReadOnly = UInt64(status.f_flag) & UInt64(ST_RDONLY) != 0

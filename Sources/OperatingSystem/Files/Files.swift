@@ -2,7 +2,7 @@ import CShims
 package import Glibc
 package import Model
 
-/// Operations on files by their paths, with errors that name their subject.
+/// File operations by path, with errors that name the file.
 package enum Files {
     /// The kernel's boot ID; after a reboot, unflushed writes may have been lost.
     package static let bootID = text("/proc/sys/kernel/random/boot_id") ?? "unknown"
@@ -159,7 +159,7 @@ package enum Files {
         }
     }
 
-    /// Removes a file or a whole directory, whatever tasks have left in it; never follows links.
+    /// Removes a file or tree, whatever its modes or depth; never follows links.
     package static func remove(_ path: String) { _ = remove(bytes: Array(path.utf8)) }
 
     /// Removes a file or tree, except the inodes that `isKept` selects and their parents.
@@ -195,7 +195,8 @@ package enum Files {
         SystemError("could not \(operation) \(path): \(errorText(code))", code: code)
     }
 
-    /// The components of a path, split by bytes, since a combining mark would merge with a slash.
+    /// Splits a path at slash bytes; splitting by `Character` would miss a slash that is followed
+    /// by a combining mark.
     package static func components(_ path: String) -> [String] {
         path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
     }

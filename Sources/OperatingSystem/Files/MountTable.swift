@@ -1,4 +1,4 @@
-/// The mounts of a process; reading them touches no file system, which might hang.
+/// A process's mounts, read without touching any file system, since one might hang.
 ///
 /// Source: proc_pid_mountinfo(5).
 package struct MountTable: Sendable {
@@ -37,7 +37,7 @@ package struct MountTable: Sendable {
         }
     }
 
-    /// The mounts that contain a link-free path, the innermost last.
+    /// The mounts that contain a resolved path, innermost last.
     package func mounts(above path: String) -> [Mount] {
         let names = Files.components(path)
         return mounts.filter { names.starts(with: $0.point) }.sorted {

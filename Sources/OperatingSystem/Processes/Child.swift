@@ -1,11 +1,11 @@
 import Glibc
 
-/// A process that this one has started; its owner waits for it once, on a thread that may block.
+/// A child process; its owner must reap it once, on a thread that may block.
 package struct Child: Sendable {
     /// The process ID, which is not reused until the child has been waited for.
     package let id: Int32
 
-    /// Whether the child has exited, blocking if `waits`; it is not reaped.
+    /// Whether the child has exited, without reaping it; blocks if `waits`.
     package func hasEnded(waits: Bool = false) -> Bool {
         var end = siginfo_t()
         while waitid(P_PID, id_t(id), &end, WEXITED | WNOWAIT | (waits ? 0 : WNOHANG)) < 0 {

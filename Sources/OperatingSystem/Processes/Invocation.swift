@@ -1,9 +1,10 @@
 import CShims
 import Glibc
 
-/// A program that is about to start, and what it starts with.
+/// A program to start, with its arguments and settings.
 ///
-/// It never inherits blocked signals: worker threads block all, and Ctrl-C must reach it.
+/// The child starts with no signals blocked. Otherwise it would inherit a worker thread's mask,
+/// which blocks them all, and Ctrl-C would not reach it.
 package struct Invocation {
     /// The child's process group; the values are those of `magpie_group`.
     package enum Group: UInt32 {
@@ -75,7 +76,7 @@ package struct Invocation {
     /// The program's name, for messages.
     package var name: String { String(decoding: words[0], as: UTF8.self) }
 
-    /// Pipes one of the child's streams, and returns the caller's end; `start` closes the other.
+    /// Connects a child's stream to a pipe, and returns our end; `start` closes the child's end.
     package mutating func pipe(_ stream: WritableKeyPath<Self, Descriptor?>) throws(SystemError)
         -> Descriptor
     {
@@ -109,7 +110,7 @@ package struct Invocation {
 
     /// Replaces this process with the program (`execve`), and returns only if that fails.
     ///
-    /// Only the arguments and environment apply; the rest, even blocked signals, stays as it is.
+    /// Only the arguments and environment apply; even blocked signals stay blocked.
     package func replaceCaller() -> SystemError {
         withExtendedLifetime(CStrings()) { strings in
             execve(name, strings.list(words), environment.map(strings.list) ?? environ)
@@ -117,7 +118,7 @@ package struct Invocation {
         }
     }
 
-    /// Where the program may be, in order; an empty folder is the current one.
+    /// The paths to try, in order; an empty `PATH` entry means `.`.
     private var paths: [[UInt8]] {
         let (program, slash) = (words[0], UInt8(ascii: "/"))
         guard let searchPath, !program.isEmpty, !program.contains(slash) else { return [program] }

@@ -1,4 +1,4 @@
-/// The folder of an archive or wheel install, which bundles dependencies that apt would supply.
+/// An archive or wheel installation, which bundles its own dependencies.
 ///
 /// `Scripts/lib/portable.sh` writes this layout.
 package struct PortableBuild: Sendable {

@@ -15,7 +15,7 @@ package struct ProgramResult: Sendable {
 
     /// How long a program may still run after its `witness` descriptor becomes readable.
     private static let witnessGrace: Duration = .milliseconds(500)
-    /// A timeout only for hangs: a package manager may first download a large environment.
+    /// A tool's timeout; long, since a package manager may download a large environment.
     private static let toolTimeMinutesMax = 60
     /// The output limit for a tool: about 130 bytes per entry of the largest file tree.
     private static let toolOutputSizeBytesMax = 256 << 20
@@ -23,8 +23,8 @@ package struct ProgramResult: Sendable {
 
     /// Runs a program until it exits or exceeds a limit.
     ///
-    /// It also times out soon after `witness` becomes readable, which means that waiting is
-    /// pointless: `crun start` hangs for ever on a container that died at the wrong moment.
+    /// `witness` becomes readable when waiting is pointless; the program then has `witnessGrace` to
+    /// exit. This is for `crun start`, which can hang for ever if its container dies.
     package init(
         of program: Invocation, within limit: Duration, sizeBytesMax: Int,
         mergesErrors: Bool = false,
@@ -59,7 +59,7 @@ package struct ProgramResult: Sendable {
         if let end { self.end = end } else { exceeded = .time }
     }
 
-    /// Runs a tool of this machine to its end; it is an error if the tool exceeds generous bounds.
+    /// Runs a host tool to its end; throws if it exceeds the time or output limit.
     package init(of tool: Invocation) throws(SystemError) {
         let (minutes, sizeBytes) = (Self.toolTimeMinutesMax, Self.toolOutputSizeBytesMax)
         try self.init(of: tool, within: .seconds(60 * minutes), sizeBytesMax: sizeBytes)

@@ -17,8 +17,7 @@ package enum Programs {
     /// Where to find the runtime and monitor; a portable build prefers its own tested copies.
     package static var containerSearchPath: [String] { bundled + searchPath }
 
-    /// Where to find tools; the host's come first, as they get security updates and read its
-    /// settings.
+    /// Where to find tools; host copies come first, since they get updates and use host settings.
     package static var searchPath: [String] {
         let path = getenv("PATH").map { String(cString: $0) } ?? ""
         return "\(path):\(usualPath)".split(separator: ":").map(String.init) + bundled
@@ -29,7 +28,7 @@ package enum Programs {
         directories.map { "\($0)/\(name)" }.first { Files.isExecutable($0) }
     }
 
-    /// Runs a helper to its end, or kills it (code 137); its output and errors come back together.
+    /// Runs a helper, and returns its stdout and stderr merged; exceeding a limit kills it (137).
     package static func run(
         _ path: String, _ arguments: [String], within limit: Duration = stepTimeMax,
         witness: Descriptor? = nil, environment: [String] = []

@@ -1,6 +1,6 @@
 import Glibc
 
-/// Asks for this machine's users and groups, wherever they come from; every call may block.
+/// Looks up users and groups through NSS; every call may block.
 package enum NameService {
     /// The largest entry, in bytes; a group's entry lists all its members.
     private static let entrySizeBytesMax = 16 << 20
@@ -17,7 +17,7 @@ package enum NameService {
         entry(group(), { getgrgid_r(id, $0, $1, $2, $3) }) { String(cString: $0.gr_name) }
     }
 
-    /// Calls a `get…_r` function with growing buffers, and reads the entry before freeing them.
+    /// Calls a `get…_r` function, growing its buffer as needed, and converts the entry.
     package static func entry<Entry, Value>(
         _ empty: Entry,
         _ find: (

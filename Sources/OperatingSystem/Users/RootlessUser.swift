@@ -10,7 +10,7 @@ package struct RootlessUser: Hashable, Sendable {
     /// The group IDs available to tasks.
     package let groups: UserMap
 
-    /// The variable that passes the outside user ID to the daemon restarted in its namespace.
+    /// The variable that keeps the outside UID when the daemon re-executes in its namespace.
     package static let variable = "MAGPIE_ORDINARY_USER"
 
     /// This process's rootless user; `nil` for real root, or before entering the namespace.

@@ -3,7 +3,7 @@ import Scheduling
 import Table
 
 extension ArrayReport {
-    /// Completes the status of the array's record, or of one of its chunks.
+    /// Adds array details to the status of an array or chunk.
     ///
     /// `row` returns a chunk's status, to show why the lowest open chunk did not start.
     func complete(_ task: inout TaskStatus, row: (ChunkID) -> TaskStatus?) {

@@ -82,7 +82,7 @@ package struct ClusterHealth: Hashable, Sendable {
         package let nodes: [String]
         /// The daemon's option in which nodes differ, without its dashes.
         package var option: String?
-        /// Whether only peers have this problem, by their own reports.
+        /// Whether the affected nodes are all peers, not this node.
         package var isPeersOwn = false
         /// The IDs of the affected tasks.
         package var tasks: [String]?
@@ -99,13 +99,13 @@ package struct ClusterHealth: Hashable, Sendable {
     package let aliveCount: Int
     /// How many nodes accept tasks.
     package let acceptingCount: Int
-    /// How many accepting nodes are too old to report a full disk or a broken runtime.
+    /// How many accepting nodes run a version that can't report disk or runtime faults.
     package let unconfirmedCount: Int
     /// How many nodes vote in the lock.
     package let voterCount: Int
     /// How many voters are alive or suspect, and can still vote and write.
     package let reachableVoterCount: Int
-    /// Whether the lock can grant claims, and a node would ask for them.
+    /// Whether the lock can grant claims, and some node accepts tasks.
     package let canStartWork: Bool
     /// Whether this node has no lease or is no member, so it can't tell whether work can start.
     private let isOutOfTouch: Bool

@@ -3,7 +3,7 @@ import Gossip
 import Messaging
 
 extension HealthChecks {
-    /// Reports nodes without `--allow-host-network`, which can't run jobs from nodes that have it.
+    /// Reports a mixed `--allow-host-network`: nodes without it can't run the others' jobs.
     var mixedHostNetwork: Finding? {
         let all = workers.filter { $0.metadata.report != nil }
         let closed = all.filter { !NodeAbilities.allowsHostNetwork($0.metadata) }.map(\.name)

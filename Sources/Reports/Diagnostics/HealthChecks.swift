@@ -294,7 +294,10 @@ package struct HealthChecks {
         }
     }
 
-    /// A problem's remedy; with the lock down, a node that lost its vote may hold the last data.
+    /// The remedy for a node's problem.
+    ///
+    /// While the lock is down, a node that lost its vote is told to keep its data directory, which
+    /// may be the last copy.
     private func remedy(for trouble: NodeTrouble, on name: String) -> String? {
         guard trouble == .voteLost, !isLockWorking else { return trouble.remedy(on: name) }
         return
@@ -332,7 +335,7 @@ package struct HealthChecks {
         "\(list(nodes)) \(nodes.count == 1 ? "is" : "are")"
     }
 
-    /// The NODE argument for a command; an ID if a replacement machine shares the name.
+    /// The NODE argument of a suggested command: the name, or the ID if the name is shared.
     private func argument(_ nodes: [MemberInfo]) -> String {
         guard nodes.count == 1, let only = nodes.first else { return "NODE" }
         return members.count { $0.name == only.name } == 1 ? only.name : "\(only.id)"

@@ -18,7 +18,7 @@ struct MachineFindings {
         let predicate: String
     }
 
-    /// One finding for all nodes with the same fault.
+    /// The findings; nodes with the same fault share one.
     var findings: [Finding] {
         var (cases, affected) = ([Case](), [Case: [MemberInfo]]())
         for member in members {
@@ -43,7 +43,7 @@ struct MachineFindings {
         }
     }
 
-    /// Describes a fault; `nil` if it is a failure to reach a peer that reports the cause itself.
+    /// Describes a fault; `nil` for an unreachable peer that reports its own network fault.
     private func predicate(_ fault: MachineFault, of member: MemberInfo) -> String? {
         let ranks = "\(Firewall.rankPorts.lowerBound)-\(Firewall.rankPorts.upperBound)/tcp"
         switch fault.kind {

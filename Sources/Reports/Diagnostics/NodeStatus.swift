@@ -67,8 +67,8 @@ package struct AttemptStatus: Hashable, Sendable {
     package var node: NodeID
     /// The claiming node's name, if known.
     package var nodeName: String?
-    /// The attempt's phase; also `lost` if a later attempt or the task's end superseded it before
-    /// its node reported an end.
+    /// The attempt's phase; also `lost` if a later attempt began, or the task ended, before its
+    /// node reported an end.
     package var phase: AttemptRow.Phase
     /// The process's exit, once there is one.
     package var exit: ExitStatus?
@@ -80,9 +80,9 @@ package struct AttemptStatus: Hashable, Sendable {
     package var ended: WallTime?
     /// Details on why the attempt ended, if any.
     package var reason: String
-    /// The checkpoint the attempt started from; `nil` without one, or until its container exists.
+    /// The checkpoint that the attempt resumed from, if any; set once its container exists.
     package var start: CheckpointStart?
-    /// The task or array for which its program was stopped, if it was preempted.
+    /// The task or array that preempted the attempt, if any.
     package var preemptedFor: TaskID?
     /// The attempt's outputs in the blob store, if the task has files.
     package var outputs = AttemptOutputs()
@@ -140,9 +140,9 @@ package struct TaskStatus: Hashable, Sendable {
     package var gpus: GPUUsage?
     /// The last `TaskRecord.attemptsMax` attempts, oldest first.
     package var attempts: [AttemptStatus] = []
-    /// The reason for a long-lasting wait, if any; `WaitReport.wait` describes any wait in full.
+    /// The reason for a long-lasting wait, if any; `WaitReport.wait` covers all waits.
     package var waitsFor: String?
-    /// When the task was paused and when it will be dropped; for an array, one of its members.
+    /// When the task, or one member of an array, was paused and will be dropped.
     package var pause: PauseStatus?
     /// The final attempt's outputs in the blob store.
     package var outputs = AttemptOutputs()
@@ -150,7 +150,7 @@ package struct TaskStatus: Hashable, Sendable {
     package var completeAttempt: Int?
     /// How long the task is kept, and the state of its results.
     package var keeping = Keeping()
-    /// The newest checkpoint, kept after the task ends; a retry inherits the retried task's.
+    /// The newest checkpoint, kept after the task ends; a retry inherits it.
     package var checkpoint: Checkpoint?
     /// Why the last try to take a checkpoint failed, unless a later one has succeeded.
     package var checkpointWarning: CheckpointFailure?

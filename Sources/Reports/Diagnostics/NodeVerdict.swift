@@ -8,6 +8,6 @@ package struct NodeVerdict: Hashable, Sendable {
     package var name: String
     /// The reason, in words for a person.
     package var reason: String
-    /// What is ahead of the task in the cluster's queue; the same for all nodes, and `nil` if nothing is.
+    /// What is ahead of the task in the cluster-wide queue, if anything.
     package var ahead: String?
 }

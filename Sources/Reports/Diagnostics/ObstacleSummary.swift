@@ -36,14 +36,14 @@ struct ObstacleSummary {
             }
     }
 
-    /// The reasons of one node, to follow "the node" or its name.
+    /// One node's reasons, as a verb phrase to follow its name in a sentence.
     static func predicate(_ reasons: [Ineligibility]) -> String {
         let rest = reasons.count - reasonsMax
         return reasons.prefix(reasonsMax).map(\.description).joined(separator: ", and ")
             + (rest > 0 ? ", and has \(counted(rest, "more obstacle"))" : "")
     }
 
-    /// What keeps each group of nodes from running the task.
+    /// Why each group of nodes cannot run the task.
     var reason: String {
         var clauses = groups.prefix(Self.groupsMax).map { group in
             let others = group.names.count == 1 ? "" : ", like \(group.names.count - 1) more,"

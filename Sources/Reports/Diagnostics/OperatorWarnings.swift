@@ -47,7 +47,7 @@ package struct OperatorWarnings: Sendable {
 
     /// Warns once if a message's sender has this node's name.
     package mutating func heard(from member: NodeID, _ membership: Membership) -> [CommonAction] {
-        // A member that has restarted may not have announced its current name yet.
+        // Skip a restarted member whose known name may be outdated.
         guard namesakes[member] == false, !membership.isOutdated(member) else { return [] }
         namesakes[member] = true
         let text =
@@ -94,8 +94,9 @@ package struct OperatorWarnings: Sendable {
         return .notice(.error, "this node can no longer vote: \(cause)\(advice)")
     }
 
-    /// Records a name clash, which is reported only once the member sends a message: it may be this
-    /// machine's earlier identity, whose disk was lost and which only seems alive.
+    /// Records a name clash, to be reported once the member sends a message.
+    ///
+    /// A silent member may just be this machine's old identity, from before a disk loss.
     private mutating func trackName(of member: MemberInfo) {
         let isNamesake = member.id != node && member.name == name
         namesakes[member.id] = isNamesake ? namesakes[member.id] ?? false : nil

@@ -6,7 +6,7 @@ package import Model
 import Scheduling
 import Table
 
-/// A paused attempt, as one node sees it; a powered-off machine looks the same.
+/// A paused attempt; peers cannot tell it from one on a powered-off machine.
 package struct PauseStatus: Hashable, Sendable {
     /// The name of the attempt's node.
     package var node: String
@@ -89,7 +89,7 @@ struct PauseReport {
             node: holder.name, since: clock.time(at: since),
             startsOver: task.spec.runsAgain(after: .loss, count), isHere: own != nil)
         guard let absence else { return status }
-        // A new leader measures absence only from its election.
+        // A new leader counts `absence` only from its election, so the pause may be older.
         if let silence = lock.silence(of: row.node) {
             status.since = clock.time(at: min(absence, silence + lock.leaseLength))
         }

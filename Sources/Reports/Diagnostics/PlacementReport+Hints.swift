@@ -5,7 +5,7 @@ import Scheduling
 import Table
 
 extension PlacementReport {
-    /// Extends a wait for room with causes that waiting may not fix.
+    /// Adds hints if waiting for room may not help, as when the task's head job holds the room.
     func addingHints(to wait: WaitReason, _ table: TaskTable) -> WaitReason {
         guard [.noRoom, .keptRoom, .ranks].contains(wait.kind) else { return wait }
         var wait = wait

@@ -59,7 +59,7 @@ struct PlacementReport {
         if let wait = missingLabel { return wait }
         let summary = ObstacleSummary(nodes)
         let dead = members.filter {
-            // Only a running node can check for the task's system files.
+            // A dead node can't be checked for system files that the task needs.
             $0.state == .dead && isConfirmed($0) && lasting(on: $0).isEmpty
                 && record.spec.hostFiles.isEmpty
         }
@@ -146,7 +146,7 @@ struct PlacementReport {
             }
     }
 
-    /// Why a task that some member can run is still queued.
+    /// Why an eligible task is still queued: it waits for room, or for its turn.
     var roomOrTurn: WaitReason {
         let candidates = reachable.filter { obstacles(on: $0).isEmpty }
         let ids = candidates.map(\.id)
@@ -157,7 +157,7 @@ struct PlacementReport {
     private func roomOrTurn(among candidates: [NodeStatus]) -> WaitReason {
         let open = candidates.filter { shortage(on: $0) == nil }
         let local = candidates.first { $0.id == node }
-        // Mention a shortage here that peers can't see; they may have similar unreported ones.
+        // Mention this node's unadvertised shortage, since its peers may have similar ones.
         let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
         let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
         guard !open.isEmpty else {

@@ -3,9 +3,9 @@ import Model
 import Scheduling
 import Table
 
-/// Tells what is ahead of a queued task in the whole cluster, whichever nodes those tasks need.
+/// Finds what is ahead of a queued task in the whole cluster, ignoring placement.
 ///
-/// It reads the whole table, so it answers `why` for one task and is never part of a list.
+/// It reads the whole table, so only `why` uses it, and lists never do.
 struct QueuePosition {
     /// Another submitter with a smaller share, and its queued tasks of the same priority.
     private struct Rival {

@@ -3,7 +3,7 @@ import Messaging
 package import Model
 package import Table
 
-/// Finds the tasks whose unfetched results are lost, or have one copy in a cluster of several nodes.
+/// Finds unfetched task results that are lost, or have only one copy in a multi-node cluster.
 package struct ResultCensus: Sendable {
     /// How many tasks a finding lists.
     private static let tasksMax = 10_000
@@ -13,7 +13,7 @@ package struct ResultCensus: Sendable {
     private var lost: Set<TaskID> = []
     private var single: Set<TaskID> = []
 
-    /// `owners` maps each tree to its tasks; a kept folder on a reachable node is one copy.
+    /// Starts by counting each reachable kept folder as a copy; `owners` maps trees to tasks.
     package init(_ table: TaskTable, _ owners: [BlobDigest: [TaskID]], _ membership: Membership) {
         self.owners = owners
         hasSeveralNodes = membership.members.count { ![.left, .evicted].contains($0.state) } > 1

@@ -11,7 +11,8 @@ struct RoomReport {
 
     /// The task, or the chunk that stands for its array.
     let record: TaskRecord
-    /// The task or array for which this node keeps room, and its `KeptRoom.level`; its announcement may lag.
+    /// The task or array for which this node keeps room, and its `KeptRoom.level`; this may be
+    /// newer than what the node has announced.
     let favored: (task: TaskID, level: Int)?
     let plan: RankPlan
     let holders: HolderIndex
@@ -45,7 +46,7 @@ struct RoomReport {
             timeLeft: timeUntilRoom(for: other, on: keepers))
     }
 
-    /// Adds a task's preemption, if any, to its wait reason, with the time until there is room.
+    /// If the task was preempted, adds that and the time until there is room to `wait`.
     func addingPreemption(to wait: WaitReason, members: [NodeID]) -> WaitReason {
         guard let task = record.latestAttempt?.reason.preempted?.task else { return wait }
         var wait = wait.prefixed("preempted for \(task); ")
@@ -53,7 +54,7 @@ struct RoomReport {
         return wait
     }
 
-    /// The wait reason if the task's holder is overcommitted and must still preempt other tasks.
+    /// The wait reason if the task is claimed, but its victims have yet to stop.
     var waitForVictims: WaitReason? {
         guard record.state == .claimed, let node = record.latestAttempt?.node,
             let member = membership.member(node),

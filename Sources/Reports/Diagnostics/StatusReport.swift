@@ -33,7 +33,7 @@ package enum StatusReport {
                     && (member.id != membership.id || isActive)
                     && troubles?.contains(where: \.stopsWork) != true,
                 isVoter: voters.contains(member.id),
-                // Until it has a new leader the lock names the last one, which may be gone.
+                // The lock still names a dead leader until a new one is elected.
                 isLeader: leader == member.id && member.state.isInReach,
                 runningCount: usage.count, capacity: member.metadata.capacity,
                 reserved: usage.resources, incarnation: member.incarnation,
@@ -65,12 +65,12 @@ package enum StatusReport {
         status.nodeName = status.node.flatMap { membership.member($0)?.name }
         (status.token, status.started) = (attempt?.token, attempt?.started)
         status.ended = attempt?.ended ?? record.closed
-        // A note about limits is stored only in the attempt's row, not in the outcome.
+        // Fall back to the attempt's reason, since the outcome lacks notes about limits.
         if status.reason.isEmpty, let attempt, attempt.phase != .lost {
             status.reason = attempt.reason.message
         }
         if status.state.isTerminal { status.outputs = reason.outputs }
-        // The record may have a newer checkpoint than the attempt that ended the task.
+        // Show the record's checkpoints, which may be newer than the one in the outputs.
         status.outputs.checkpoint = nil
         status.checkpoint = record.checkpoints.first
         status.previousCheckpoint = record.checkpoints.dropFirst().first
@@ -115,7 +115,7 @@ extension AttemptRow {
 extension CheckpointRegister {
     /// The checkpoint warning to show; for a complete task, only a failed final checkpoint.
     ///
-    /// The final try supersedes a periodic failure, even if the folder was unchanged.
+    /// A successful final checkpoint hides earlier failures, even if it found no changes.
     fileprivate func warning(of state: TaskState) -> CheckpointFailure? {
         guard state == .complete, let note, !checkpoints.isEmpty else { return warning }
         return lastSequence(of: note.token) == Checkpoint.finalSequence ? warning : nil

@@ -10,12 +10,13 @@ package import Table
 
 /// Tracks this node's problems, and decides when to announce a change to peers.
 ///
-/// Each announcement is gossiped to every node and written to every disk. So a new problem is
-/// announced at the next housekeeping, but cleared only some time after the last announcement.
+/// An announcement costs gossip and a write on every node. So new problems are announced at the
+/// next housekeeping, but cleared ones wait for `holdTime`.
 package struct TroubleWatch: Sendable {
-    /// How long a node may lack a lease while the lock works, which is normal after a start.
+    /// How long a node may lack a lease, as after a start, before that is a problem.
     static let leaseGrace: Duration = .seconds(10)
-    /// How long a failed creation or rejected duplicate daemon counts: twice the longest backoff.
+    /// How long a failed container creation or a rejected duplicate daemon is reported as a
+    /// problem; twice the longest backoff.
     static let recentSpan: Duration = .seconds(120)
     /// The minimum delay between an announcement and one that clears a problem.
     static let holdTime: Duration = .seconds(5)
@@ -49,7 +50,7 @@ package struct TroubleWatch: Sendable {
             Self.lacksUsableLease(lock, lease, lifecycle, at: now) && !lock.isRecovering
             && QuorumLoss(diagnosing: lock, membership) == nil
         leaselessSince = lacksLease ? leaselessSince ?? now : nil
-        // No container can be created on a full disk, which says nothing about the runtime.
+        // A full disk makes every creation fail, so do not blame the runtime.
         if isDiskFull { creationFailed = nil }
     }
 
@@ -104,7 +105,7 @@ package struct TroubleWatch: Sendable {
                     Resources.defaultRequest.memoryBytes, configuration.capacity.memoryBytes)
                 return wantsWork && executor.supervisor.isEmpty
                     && stealer.pressure.map { $0.memoryAvailableBytes < needed } ?? false
-            // Below its budget, the blob store frees space by itself.
+            // A store within its budget is not full: it can free space by itself.
             case .blobStoreFull: return trees.room.isOverBudget
             case .resultsAtRisk: return trees.room.endangersResults
             case .voteLost: return lock.isPermanentNonVoter
@@ -114,12 +115,12 @@ package struct TroubleWatch: Sendable {
         }
     }
 
-    /// Whether the node has no lease, or only an earlier daemon's, which allows no new claims.
+    /// Whether the node has no lease, or only an inherited one that allows no new claims.
     private static func lacksUsableLease(
         _ lock: LockNode, _ lease: LeaseKeeper, _ lifecycle: Lifecycle, at now: Instant
     ) -> Bool { !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims }
 
-    /// What the last attempt to create a container says about the runtime.
+    /// The runtime's problem, if the last container creation failed.
     private func runtime(at now: Instant) -> NodeTrouble? {
         creationFailed.map {
             now - $0 < TroubleWatch.recentSpan ? .runtimeFailing : .runtimeUnproven

@@ -10,8 +10,8 @@ package import Table
 
 /// Explains why tasks wait, as one node sees it; the only source of a `WaitReason`.
 ///
-/// *Standing* waits follow from a task's record and the lock, and are cheap enough for lists. Other
-/// waits inspect every member. This is a class, since copying a struct would retain every field.
+/// *Standing* waits need only a task's record and the lock, so are cheap enough for lists. Other
+/// waits inspect every member. This is a class, since copying a struct retains every field.
 package final class WaitReport {
     let configuration: any ReportSettings
     let membership: Membership
@@ -21,7 +21,7 @@ package final class WaitReport {
     let dispatcher: Dispatcher
     let clock: NodeClock
     let takesWork: Bool
-    /// Whether every member extends retention for unfetched results; one that doesn't deletes them.
+    /// Whether all members run a version that keeps unfetched results longer; others delete them.
     let isUpgraded: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
@@ -64,7 +64,7 @@ package final class WaitReport {
     /// Why no task can start, as far as this node can tell; `nil` when the lock can grant tasks.
     package var lockWait: WaitReason? { outage ?? missingLease }
 
-    /// How long the lease of an unreachable holder of tasks still lasts; `nil` if unknown or over.
+    /// The time left on an unreachable holder's lease; `nil` if unknown or over.
     func leaseLeft(of holder: NodeID) -> Duration? {
         now.flatMap { lock.leaseLeft(of: holder, at: $0) }
     }
@@ -122,7 +122,7 @@ package final class WaitReport {
             sharedObstacles: shared.compactMap { $0?.reason }, ahead: position?.text)
     }
 
-    /// Why no reachable member is known to be able to run a queued task; `nil` if some member is.
+    /// Why no reachable member seems able to run a queued task; `nil` if one is.
     package func obstacleEverywhere(to id: TaskID) -> WaitReason? {
         guard let record = table.record(id), record.state == .queued else { return nil }
         let placement = placement(of: record)
@@ -192,7 +192,7 @@ package final class WaitReport {
             return outage.prefixed("its node \(name) is unreachable; \(fate)")
         }
         let cause = "its node \(name) \(MemberState(holder.state).predicate); "
-        // A forced quorum can't know whether a task that must run only once is still running.
+        // After a forced quorum, a run-once task of the old generation may still be running.
         let isInherited = attempt.token.generation < lock.generation
         let policy = record.spec.onPartition
         let waits =
@@ -224,7 +224,7 @@ package final class WaitReport {
 
     // MARK: Other waits
 
-    /// The wait of a task on this node that will be stopped or paused unless quorum returns.
+    /// The wait reason for a local task that stops or pauses unless quorum returns.
     private func cutOffHolder(of record: TaskRecord) -> WaitReason? {
         guard var wait = outage, wait.kind == .noQuorum,
             record.latestAttempt?.node == membership.id,

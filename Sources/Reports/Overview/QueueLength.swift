@@ -1,4 +1,4 @@
-/// How much work waits and runs in the cluster; an array counts with each of its members.
+/// How many tasks wait and run in the cluster, counting each array member.
 package struct QueueLength: Hashable, Sendable {
     /// The tasks and members that wait.
     package var queued: Int

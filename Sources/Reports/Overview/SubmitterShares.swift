@@ -1,7 +1,7 @@
 package import Model
 import Table
 
-/// What each submitter has in the queue and holds of the cluster, at one moment.
+/// A snapshot of each submitter's queued work and reserved resources.
 package struct SubmitterShares: Sendable {
     /// One submitter's unfinished work.
     package struct Share: Sendable {
@@ -11,7 +11,7 @@ package struct SubmitterShares: Sendable {
         package var reserved = Resources.zero
     }
 
-    /// What all nodes together give to tasks, as the scheduler counts it.
+    /// The total capacity of all nodes, as the scheduler counts it.
     package let capacity: Resources
     let table: TableSnapshot
     /// How many members of each open array wait.

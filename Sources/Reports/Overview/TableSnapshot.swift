@@ -14,7 +14,7 @@ package struct TableSnapshot: Sendable {
     /// The members' names.
     let names: [NodeID: String]
 
-    /// Captures the records and the state that they do not hold.
+    /// Captures the records, and some node state that goes with them.
     package init(
         tasks: TaskTable.Tasks, runningArrays: Set<TaskID>, awaited: Set<TaskID> = [],
         names: [NodeID: String]
@@ -25,7 +25,7 @@ package struct TableSnapshot: Sendable {
 
     subscript(id: TaskID) -> TaskRecord? { tasks[id] }
 
-    /// Visits every record in order of IDs, chunks, result pages and schedules too.
+    /// Visits every record in ID order, including chunks, result pages and schedules.
     func forEach(_ body: (TaskRecord) -> Void) {
         tasks.forEach(from: TableRange.whole.lower, to: nil) { _, record in
             body(record)

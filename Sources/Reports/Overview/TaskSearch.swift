@@ -3,7 +3,7 @@ package import Table
 
 /// Selects tasks for a list.
 ///
-/// It reads only what every role may see of every task, so a match reveals nothing that the list hides.
+/// It reads only fields that every role may see, so a match leaks nothing.
 package struct TaskSearch: Hashable, Sendable {
     /// The states to match.
     package var states = Set(TaskState.allCases)
@@ -90,7 +90,7 @@ package struct TaskSearch: Hashable, Sendable {
     }
 }
 
-/// One word of a search, prepared so that no task needs to be turned into text.
+/// One search word, prepared so that matching need not format any task.
 private struct SearchTerm {
     /// The word in lower case.
     private let bytes: [UInt8]

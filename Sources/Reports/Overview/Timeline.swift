@@ -59,7 +59,7 @@ package struct Timeline: Sendable {
     package private(set) var attempts: [Attempt] = []
     /// How many attempts in the period were omitted.
     package private(set) var omittedCount = 0
-    /// Whether result pages were left unread, so that chunks may be missing and not even counted.
+    /// Whether some result pages went unread; their chunks are not in `omittedCount` either.
     package private(set) var isIncomplete = false
     /// The members' names.
     package let names: [NodeID: String]
@@ -113,7 +113,8 @@ package struct Timeline: Sendable {
         attempts.sort { $0.start < $1.start }
     }
 
-    /// The latest end among the omitted attempts, capped to the period; `nil` if there are none.
+    /// The time after which the timeline is complete, capped to the period; `nil` if no attempt was
+    /// omitted.
     package var completeSince: WallTime? {
         cutoff.map { min(WallTime(milliseconds: $0), query.period.upperBound) }
     }
@@ -147,7 +148,7 @@ package struct Timeline: Sendable {
         }
     }
 
-    /// Adds the last attempts of chunks whose rows are gone.
+    /// Adds the last attempts of folded chunks from a result page.
     private mutating func addResults(
         _ page: ResultPage, number: Int, of array: TaskRecord, except rows: [ChunkID: FencingToken]
     ) {

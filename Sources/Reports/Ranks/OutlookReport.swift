@@ -4,7 +4,7 @@ import Model
 import Scheduling
 import Table
 
-/// Says how much room a queued task on several nodes has, and when it starts at the latest.
+/// Reports the room for a queued multi-node task, and its latest start time.
 struct OutlookReport {
     /// How many tasks a sentence names.
     private static let namesMax = 3

@@ -42,7 +42,7 @@ package struct RankReport {
         }
     }
 
-    /// Warns if an ended task's checkpoint covers only rank 0; release 0.3.0 stored no such remark.
+    /// Warns if an ended task's checkpoint covers only rank 0, which 0.3.0 did not record.
     func remark(on task: TaskStatus) -> CheckpointRemark? {
         guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
         else { return nil }
@@ -121,7 +121,7 @@ extension TaskRecord {
         return reason.outputs
     }
 
-    /// For a rank other than 0: its task, and the node on which it serves that task's newest attempt.
+    /// The task and current node of a rank's record; `nil` for rank 0.
     func placeOfRank(in table: TableSnapshot) -> (TaskID, NodeID)? {
         guard isRank, let task = table[listedID], task.state != .queued,
             let row = task.latestAttempt.flatMap({ row(serving: $0.token) }),

@@ -28,9 +28,9 @@ package struct RankStatus: Hashable, Sendable {
     package var id: TaskID
     /// The rank's state.
     package var state: State
-    /// Its claim, node, times and exit; `nil` until a node has claimed it.
+    /// The rank's claim, node, times and exit; `nil` until it is claimed.
     ///
-    /// Once rank 0 has ended, its exit and reason are those of the whole attempt.
+    /// For an ended rank 0, the exit and reason are those of the whole attempt.
     package var attempt: AttemptStatus?
     /// The rank's outputs in the blob store.
     package var outputs = AttemptOutputs()

@@ -111,7 +111,7 @@ package struct UsageScan: Sendable {
                 entries.first?.position == number - first ? entries.popFirst()?.result : nil
             let row = table.chunkRow(ChunkID(array: record.id, number: number))
             let attempts = UsageScan.attempts(row, result)
-            // A page has no close time, so an attempt without an end counts as zero seconds.
+            // Pages store no close time; using the start makes an unended attempt last 0 s.
             let closed = row?.closed ?? result?.started
             sum.add(attempts, of: spec, closed: closed, in: period, now: now)
             guard period.isAfter(attempts.last?.ended ?? closed),

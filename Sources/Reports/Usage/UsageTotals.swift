@@ -62,7 +62,7 @@ package struct UsageTotals: Hashable, Sendable {
         for (index, attempt) in attempts.enumerated() {
             guard let start = attempt.started else { continue }
             let takenOver = attempts[(index + 1)...].lazy.compactMap(\.claimed).first ?? closed
-            // Clocks differ between nodes, so another node's time may lie before the start.
+            // With clock skew, an end from another node may precede the start.
             let end = max(attempt.ended ?? takenOver ?? now, start)
             guard period.overlaps(from: start, to: end) else { continue }
             let whole = UsagePeriod().seconds(from: start, to: end)
@@ -73,12 +73,12 @@ package struct UsageTotals: Hashable, Sendable {
         guard let last = attempts.last, last.number > 1, !period.isAfter(last.claimed) else {
             return
         }
-        // A claim that never ran repeats the number of the attempt before it.
+        // Count distinct numbers, since a claim that never ran reuses the previous one.
         let numbers = Set(attempts.map(\.number)).subtracting([0])
         missingAttempts += Int(numbers.max() ?? 0) - numbers.count
     }
 
-    /// Adds `seconds` of an attempt, which are `share` of its run time.
+    /// Adds `seconds` of an attempt; `share` is that fraction of its run time.
     private mutating func add(
         _ spec: TaskSpec, _ usage: ResourceUsage?, seconds: Double, share: Double
     ) {

@@ -1,7 +1,9 @@
 import Model
 
-/// Validates a spec before anything is created; exit codes are 127 for a missing program, 126 for
-/// one that cannot be executed, and 125 for something this node does not provide.
+/// Validates a spec before anything is created.
+///
+/// A failure has exit code 127 for a missing program, 126 for one that cannot be executed, and 125
+/// for something that this node does not provide.
 extension BundleWriter {
     /// Checks all but the program, which may be among files that are not unpacked yet.
     func checkSettings(_ plan: ContainerPlan) throws(ContainerFailure) {
@@ -32,9 +34,9 @@ extension BundleWriter {
         }
     }
 
-    /// What a user should know about the task's files and devices.
+    /// Notes for the user about the task's files and devices.
     ///
-    /// - Throws: `ContainerFailure` when it cannot have a device.
+    /// - Throws: `ContainerFailure` if a device is unavailable.
     func notes(on plan: ContainerPlan) throws(ContainerFailure) -> [String] {
         let hidden = plan.work.map { Files.names(in: plan.lower + Files.path($0.target)) } ?? []
         let work = "the task's files hide those that its image has in \(TaskFiles.directory)"
@@ -159,7 +161,7 @@ extension BundleWriter {
     /// The number of UIDs and GIDs in a task's user namespace; the guard maps the same number.
     static let usersCount: UInt32 = 65_536
 
-    /// A volume's real source, below one of the allowed directories once links are resolved.
+    /// A volume's source with links resolved; it must be in an allowed directory.
     func source(of volume: VolumeMount, as account: UnixAccount? = nil) throws(RunnerError)
         -> String
     {
@@ -181,8 +183,8 @@ extension BundleWriter {
 
     /// Resolves a task's root directory to its real path, and checks that it is allowed.
     ///
-    /// The task's root user can read all of that directory. Pass the spec as submitted: an image is
-    /// later resolved to a directory that would fail this check.
+    /// The check matters because the task's root user can read all of it. Call this before an image
+    /// is resolved, since the image's directory would fail it.
     func settleRoot(of wanted: TaskSpec) throws(ContainerFailure) -> TaskSpec {
         guard case .directory(let path) = wanted.rootfs else { return wanted }
         let real = Files.realPath(path)
@@ -203,7 +205,7 @@ extension BundleWriter {
         func holds(_ root: String) -> Bool {
             Files.components(real).starts(with: Files.components(root))
         }
-        // Resolve allowed directories only if no plain match exists: a file server may hang.
+        // Try unresolved paths first, since resolving one may hang on a file server.
         return configuration.volumesAllowed.contains(where: holds)
             && !Files.components(real).contains("..")
             || configuration.volumesAllowed.contains {

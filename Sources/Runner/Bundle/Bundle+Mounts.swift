@@ -58,9 +58,9 @@ extension BundleWriter {
         ] + (cgroups.isUsable ? [cgroupMount] : [])
     }
 
-    /// The most memory that a task can get, so that a `/dev/shm` of this size never fills first.
+    /// The size for `/dev/shm`: the most memory that the task can get.
     ///
-    /// A tmpfs without any size reports no free space, and programs then avoid it.
+    /// A tmpfs without a size reports no free space, and programs then avoid it.
     private func memorySizeBytes(of spec: TaskSpec) -> UInt64 {
         let machine = ProcessInfo.processInfo.physicalMemory
         guard cgroups.isUsable else { return machine }

@@ -1,13 +1,13 @@
 import Foundation
 import Model
 
-/// Writes the OCI bundle for a spec: podman's defaults, hardened as described in `Docs`.
+/// Writes a spec's OCI bundle, with hardened podman defaults (see `Docs`).
 struct BundleWriter {
     let configuration: RunnerConfiguration
     let cgroups: Cgroups
     let seccomp: SeccompProfile
 
-    /// When the whole machine runs out of memory, tasks without a reservation are killed first.
+    /// The OOM score of tasks without a reservation, so that the kernel kills them first.
     private static let unreservedOOMScore = 1_000
     /// How far each member's OOM score is above `magpie-chunk`'s, so that members die first.
     private static let memberOOMScoreLead = 100
@@ -60,7 +60,7 @@ struct BundleWriter {
             throw RunnerError(
                 "the path of the root file system \(wanted) must not contain ',' or ':'")
         }
-        // A task's path was resolved when checked; a symlink added since must not be followed.
+        // Do not resolve a task's path again: a symlink added since its check could escape.
         return spec.rootfs == .host ? Files.realPath(wanted) : wanted
     }
 
@@ -99,7 +99,7 @@ struct BundleWriter {
         let rights = seccomp.rights(for: Capabilities.effective(spec.options))
         var linux = OCIConfiguration.Linux(
             namespaces: namespaces(spec, sandbox),
-            // What the host mounts later appears below writable volumes; read-only mounts are private.
+            // Propagate later host mounts into writable volumes; read-only ones stay private.
             rootfsPropagation: "rslave",
             maskedPaths: [
                 "/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/latency_stats",
@@ -135,7 +135,8 @@ struct BundleWriter {
         if configuration.rootlessUser != nil {
             // Only root may attach a device filter.
             document.linux.resources?.devices = []
-            // The daemon user's groups are unmapped here, so crun can keep only all or none.
+            // The daemon user's groups are unmapped here, so crun can keep only all of them or
+            // none. Keep them if the task runs as root, or a device needs a group.
             if plan.account.user.user == 0
                 || plan.devices.nodes.contains(where: { $0.openingGroup != nil })
             {

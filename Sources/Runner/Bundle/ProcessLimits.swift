@@ -4,11 +4,11 @@ import Model
 package enum ProcessLimits {
     /// Lifts the hard limit on locked memory if the daemon may; tasks inherit it.
     ///
-    /// Locked pages count towards a task's memory, so other tasks lose nothing. Raising other
-    /// limits, such as priorities, would affect them, and is left to the operator.
+    /// This is safe, since locked pages count towards a task's memory. Other limits, such as
+    /// priorities, affect other tasks, so the operator must raise them.
     package static func allowLockedMemory() { Ulimit.Kind.memlock.own.hard = .max }
 
-    /// - Throws: `RunnerError` that names the highest value, and how the operator raises it.
+    /// Throws if a limit is too high, naming the maximum and how to raise it.
     static func check(_ limit: Ulimit) throws(RunnerError) {
         let name = limit.kind.name
         guard limit.soft <= limit.hard else {

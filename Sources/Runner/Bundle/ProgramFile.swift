@@ -4,12 +4,12 @@
 struct ProgramFile {
     let tree: RootTree
 
-    /// How much of a file is looked at; a script's first line is no longer than 256 bytes.
+    /// How much of a file is read; enough for a `#!` line, which has at most 256 bytes.
     private static let headSizeBytes = 4_096
     private static let lineSizeBytes = 256
     private static let interpretersMax = 5
 
-    /// What is wrong with a program, in words; `nil` when nothing is, as far as can be seen.
+    /// Why a program cannot run; `nil` if no problem is found.
     func problem(of path: String) -> String? {
         var program = path
         for _ in 0..<ProgramFile.interpretersMax {
@@ -34,7 +34,8 @@ struct ProgramFile {
             guard let word = words.first else {
                 return "\(program): no interpreter after #! (exec format error)"
             }
-            // Also check `env`'s argument for a CR; other interpreters may ignore one in an option.
+            // A CR breaks the interpreter's name, or the name passed to `env`; in an option it may
+            // be harmless.
             let isEnv = words.count == 2 && word.suffix(4).elementsEqual("/env".utf8)
             let name = isEnv && words[1].first != UInt8(ascii: "-") ? words[1] : word
             guard name.last != UInt8(ascii: "\r") else {
@@ -65,7 +66,7 @@ struct ProgramFile {
 struct ElfHead {
     let bytes: [UInt8]
 
-    /// What is wrong with the program, in words; `nil` when nothing is, as far as can be seen.
+    /// Why the program cannot run; `nil` if no problem is found.
     func problem(of program: String, in tree: RootTree) -> String? {
         guard let machine = number(at: 18, size: 2) else { return nil }
         guard Self.machines.contains(machine) else {
@@ -79,7 +80,7 @@ struct ElfHead {
     private var loader: String? {
         // Only little-endian files are parsed; others are left to the runtime.
         guard bytes.count > 64, bytes[5] == 1 else { return nil }
-        // Where the fields are depends on the size of an address. Source: elf(5).
+        // Field offsets depend on the word size. Source: elf(5).
         let word = bytes[4] == 2 ? 8 : 4
         guard let begin = number(at: 24 + word, size: word),
             let size = number(at: 30 + 3 * word, size: 2),

@@ -42,7 +42,7 @@ final class SeccompProfile: @unchecked Sendable {
         }
     }
 
-    /// System calls denied although podman allows them: root would share the host root's keyrings.
+    /// Calls that podman allows but we deny: a task's root could reach the host root's keyrings.
     private static let refused: Set<String> = ["keyctl"]
 
     private func make(_ capabilities: Set<String>) -> OCIConfiguration.Seccomp {

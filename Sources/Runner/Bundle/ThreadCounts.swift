@@ -2,7 +2,7 @@ import Model
 
 /// The variables that size libraries' thread pools by a task's `--cpus`, not by the node's cores.
 enum ThreadCounts {
-    /// Lists, in a container's configuration, the variables that `settings(for:)` has set.
+    /// The annotation that lists the variables set by `settings(for:)`.
     static let annotation = "magpie.threads"
 
     private static let openMP = "OMP_NUM_THREADS"
@@ -27,7 +27,7 @@ enum ThreadCounts {
     /// The names of the variables that `settings(for:)` sets.
     static func names(for spec: TaskSpec) -> [String] {
         guard !spec.unnamedLimits.contains(.cpu) else { return [] }
-        // If the user set `OMP_NUM_THREADS`, setting `followers` would override it.
+        // Omit `followers` if the user set `OMP_NUM_THREADS`, which they would override.
         let names = has(openMP, spec.environment) ? others : [openMP] + followers + others
         return names.filter { !has($0, spec.environment) }
     }

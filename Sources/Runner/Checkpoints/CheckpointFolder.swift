@@ -19,21 +19,21 @@ struct CheckpointFolder: Sendable {
     var records: String { Self.records(of: work) }
     /// The file that holds the last scan's `OpenFileRecord`.
     private var openFile: String { "\(records)/open" }
-    /// The version of the folder that was last stored or restored, and its tree.
+    /// The file with the last stored or restored folder version, and its tree.
     private var storedFile: String { "\(records)/stored" }
     /// A marker file, created when the node first asks the program to stop.
     private var stopMark: String { "\(records)/stop" }
-    /// Names the tree that is to replace the folder before the outputs are stored.
+    /// The file that names the tree to roll back to before the outputs are stored.
     private var rollbackFile: String { "\(records)/rollback" }
     private var cache: UploadCache { UploadCache(path: "\(records)/cache") }
 
     private static let liveSyncMarker = "desk"
-    /// The marker after the digest in `rollbackFile` if the tree is the ranks' merged checkpoint.
+    /// The word in `rollbackFile` that marks the tree as the ranks' merged checkpoint.
     private static let mergedWord = "merged"
 
     private static func records(of work: WorkFolder) -> String { "\(work.directory)/checkpoint" }
 
-    /// Finds the folders that `record` has recorded; `nil` for a task without checkpoints.
+    /// Loads the folders saved by `record`; `nil` for a task without checkpoints.
     init?(in work: WorkFolder) {
         func fields(of name: String) -> [String]? {
             Files.read("\(Self.records(of: work))/\(name)")?.split(separator: 0)
@@ -53,7 +53,7 @@ struct CheckpointFolder: Sendable {
         (startTree, isFromRelease3) = (BlobDigest(words[1]), recorded == nil)
     }
 
-    /// The stored folders, none nested in another; the root means all of `/work`.
+    /// The topmost stored folders; the root means all of `/work`.
     var paths: [TreePath] { scope.paths }
 
     /// The folders that the user named, which may include the root.
@@ -62,7 +62,7 @@ struct CheckpointFolder: Sendable {
     /// Whether live sync also stores the rest of `/work`.
     var hasLiveSync: Bool { scope.hasLiveSync }
 
-    /// The user-named folders of a live-sync task, which need a consistent copy; `nil` if none.
+    /// Only the `--checkpoint` folders, which live sync must copy consistently; `nil` if none.
     var namedPart: CheckpointFolder? {
         scope.refusedPart.map { named in
             var part = self
@@ -71,7 +71,7 @@ struct CheckpointFolder: Sendable {
         }
     }
 
-    /// Whether a path belongs to the checkpoint, unless ignore rules leave it out.
+    /// Whether a path is in the checkpoint's scope; ignore rules are not applied.
     func contains(_ other: TreePath) -> Bool { scope.contains(other) }
 
     // MARK: Before the task runs
@@ -106,11 +106,11 @@ struct CheckpointFolder: Sendable {
         }
     }
 
-    /// Packs the folders, and reads only the files that have changed since they were last packed.
+    /// Packs the folders, reading only files changed since the last pack.
     ///
-    /// The options' filter narrows what is packed; it is asked once about each entry.
+    /// The filter in `options` is called once per entry, and may exclude it.
     ///
-    /// - Throws: `CheckpointFailure` if a path is no folder, or none has files.
+    /// - Throws: `CheckpointFailure` if a path is not a folder, or all are empty.
     func pack(into writer: TreeWriter, options: PackOptions) throws -> FileTree {
         let whole = scope.wholePaths
         if work.mountPoints.contains(where: { whole.contains(where: $0.contains) }) {

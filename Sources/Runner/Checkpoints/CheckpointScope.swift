@@ -34,7 +34,7 @@ struct CheckpointScope: Sendable {
     /// Selects everything under `paths`.
     var selection: PackSelection { coversWork ? .all : .matching(DownloadGlobs(paths: wholePaths)) }
 
-    /// The part of the outputs rolled back when a final checkpoint is refused; `nil` for none.
+    /// The folders to roll back if the final checkpoint may be half-written; `nil` for none.
     var refusedPart: CheckpointScope? {
         guard !wholePaths.isEmpty, !namedPaths.contains(.root) else { return nil }
         return CheckpointScope(namedPaths: namedPaths, hasLiveSync: false)

@@ -2,9 +2,9 @@ import FileTrees
 import Glibc
 import Model
 
-/// Puts a checkpoint into a `/work` that no process is using; it follows no link there.
+/// Unpacks a checkpoint into an unused `/work`, without following symlinks.
 ///
-/// A named folder is replaced as a whole. The rest of a checkpoint of all of `/work` is laid over the files.
+/// `--checkpoint` folders are replaced whole. Other files are laid over the existing ones.
 struct CheckpointUnpacker {
     private let scope: CheckpointScope
     private let work: WorkFolder
@@ -70,7 +70,9 @@ struct CheckpointUnpacker {
         try Tree.remove(Self.end(of: path, in: top).place)
     }
 
-    /// Removes what blocks an entry; entries are sorted, so no symlink remains among its parents.
+    /// Removes whatever is in an entry's place.
+    ///
+    /// Entries are sorted, so any symlink among its parents has already been removed.
     private func makeRoom(for entry: TreeEntry, in top: String, _ replaced: inout PathTally) throws
     {
         guard !CheckpointMarks.folder.contains(entry.path) else { return }

@@ -19,18 +19,18 @@ final class CheckpointWatch: @unchecked Sendable {
 
     private enum Step {
         case answer(CheckpointResult)
-        /// Retry later; the failure becomes the reply if the request times out.
+        /// Retry later; if the request times out, reply with this failure.
         case wait(CheckpointFailure, atLeast: Duration)
     }
 
     /// The reply to a request interrupted by the container's end.
     static let abandoned = CheckpointResult.notStored(CheckpointFailure(.interrupted))
 
-    /// The initial quiet time required, unless the interval is too short for it.
+    /// The quiet time required at first; a short interval lowers it.
     private static let quietTimeMax: Duration = .seconds(2)
     /// The shortest and longest delay between two scans.
     private static let pauses: ClosedRange<Duration> = .milliseconds(100) ... .seconds(10)
-    /// The delay is at least this multiple of the scan time, to limit CPU use.
+    /// The delay between scans is at least this many scan durations, to limit CPU use.
     private static let pausePerLookTime = 10
     /// The longest that a signal is delayed for the scan of open files.
     private static let signalDelayMax = DispatchTimeInterval.milliseconds(250)
@@ -87,7 +87,7 @@ final class CheckpointWatch: @unchecked Sendable {
         }
     }
 
-    /// Records which files are open, since the signal may close them unfinished; blocks briefly.
+    /// Records the open files before a signal, which may leave them half-written; blocks briefly.
     func willSignal(isStop: Bool) {
         guard folder.stopTime == nil else { return }
         defer { if isStop { folder.recordStop() } }
@@ -117,7 +117,7 @@ final class CheckpointWatch: @unchecked Sendable {
         }
     }
 
-    /// Whether a stop has begun; a closed file may then be unfinished, so periodic saves end.
+    /// Whether a stop has begun, which ends periodic saves: even closed files may be unfinished.
     private var isStopping: Bool {
         isEnded.load(ordering: .relaxed) || Files.exists(paths.endCauseFile)
             || paths.program == nil
@@ -142,7 +142,7 @@ final class CheckpointWatch: @unchecked Sendable {
             case .wait where isStopping: break
             case .wait(_, let time) where start < request.due: pause = time
             case .wait(let failure, _):
-                // The program may save too often for the quiet time, so use the minimum.
+                // The folder never became quiet, so require less quiet time from now on.
                 if failure.cause == .busy { quietTime = CheckpointPacker.quietTimeMin }
                 self.request.take()?.answer(.notStored(failure))
             case .answer(let result): self.request.take()?.answer(result)

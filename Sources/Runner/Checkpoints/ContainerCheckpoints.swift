@@ -25,7 +25,7 @@ final class ContainerCheckpoints: Sendable {
         watches.withLock { $0.updateValue(watch, forKey: paths.id) }?.end()
     }
 
-    /// Prepares checkpoints for a container command; never delays a container that lost its claim.
+    /// Updates checkpoint state before a command; never delays stopping after a lost claim.
     func willPerform(_ command: ContainerCommand, on paths: ContainerPaths) {
         switch command {
         case .create(let spec, _) where spec.ranks != nil && spec.checkpoint != nil:

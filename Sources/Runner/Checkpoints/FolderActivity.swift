@@ -8,7 +8,7 @@ final class FolderActivity: Sendable {
     struct Look {
         /// A scan of the folder that lists open files and logs separately.
         let survey: FolderSurvey
-        /// The open files; a file that a launcher's dead worker may have been writing counts too.
+        /// The open files, including any that a dead launcher worker may have been writing.
         let open: OpenFileRecord
         let mapped: Set<TreePath>
         /// For how long nothing but logs has changed.
@@ -112,7 +112,7 @@ final class FolderActivity: Sendable {
                     since = known.since
                 }
             } else if history.record.logs.contains(path) {
-                // An earlier daemon already classified the file as a log.
+                // An earlier daemon found this file to be a log; backdate it so that it stays one.
                 since = now - folder.interval
             }
             files[path] = Descriptor(status: status, since: since)

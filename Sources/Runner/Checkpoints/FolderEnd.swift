@@ -5,11 +5,11 @@ import Model
 struct FolderEnd {
     /// A scan of the folder as the program left it, with logs listed separately.
     let survey: FolderSurvey
-    /// Whether the program or its launcher's workers exited voluntarily, so the folder is trusted.
+    /// Whether the folder is trusted, because the program or its workers exited voluntarily.
     ///
-    /// A rank that only hosts a launcher's workers knows their exit codes only if it stopped them.
+    /// On a rank that runs only a launcher's workers, their exit codes are known only after a stop.
     let isTrusted: Bool
-    /// When the program was cut short by a stop, a worker's death or its exit; `nil` if unknown.
+    /// The earliest of the program's stop, its exit and a worker's death; `nil` if unknown.
     let cut: WallTime?
     /// Whether the node had asked the program to stop.
     let wasStopped: Bool
@@ -43,7 +43,7 @@ struct FolderEnd {
             isExitTrusted && abandoned == nil || workers?.vouches(forChangeAt: changed) == true
         let losses = [workers?.firstLoss(affecting: changed), workers?.unseenLoss]
         cut = (losses + [stop ?? exit]).compactMap { $0 }.min()
-        // Ignore the quiet seconds by which a launcher outlives its workers.
+        // Measure quiet time only until the workers ended, since their launcher idles longer.
         var quietEnd = workers == nil ? exit : cut
         if let exit, paths.wasPaused(within: CheckpointPacker.quietTimeMin, of: exit) {
             quietEnd = nil
@@ -57,7 +57,7 @@ struct FolderEnd {
         _ survey: FolderSurvey, _ open: OpenFileRecord, cut: WallTime?, quietEnd: WallTime?
     ) -> TreePath? {
         guard let (path, nanoseconds) = survey.latestChange else { return nil }
-        // A change after the scan may have completed the file; that case is checked below.
+        // A file that the last scan saw open is unfinished, unless the folder changed since.
         if let file = open.unfinished, nanoseconds <= open.seenNanoseconds { return file }
         guard let cut, let quietEnd else { return path }
         let changed = survey.latestChangeTime

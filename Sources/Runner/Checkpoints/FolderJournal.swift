@@ -5,9 +5,9 @@ import Model
 
 /// Records, with inotify, which folders a rank renames or removes in its checkpoint.
 ///
-/// Comparing two scans is not enough: `tmp` is usually created, filled and renamed between them. If
-/// no daemon ran during a rename, only the new name is known. A move in folders beyond `watchesMax`
-/// is missed, and moves only the rank's own files.
+/// Scans would miss a `tmp` folder that is created, filled and renamed between two of them. If no
+/// daemon ran during a rename, only the new name is known. A rename beyond `watchesMax` is missed,
+/// so the merge does not move other ranks' files along.
 final class FolderJournal: @unchecked Sendable {
     /// How many folders are watched, those nearest to the top first.
     static let watchesMax = 4_096

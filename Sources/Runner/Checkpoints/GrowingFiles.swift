@@ -3,16 +3,16 @@ import Foundation
 import Glibc
 import Model
 
-/// Detects logs that are reopened for each entry: files only appended to for a whole interval.
+/// Detects log files that are reopened for each write: they only grow, for a whole interval.
 ///
-/// A file counts as appended to if its first bytes and its former last bytes are unchanged.
+/// Growth counts as appending if the file's first bytes and its former last bytes are unchanged.
 struct GrowingFiles {
     /// A file as it was last seen.
     private struct Mark: Codable, Equatable {
         var inode: UInt64
         var sizeBytes: UInt64
         var changedNanoseconds: Int64
-        /// The digest of its first and last bytes, once it has grown.
+        /// The digest of the file's first and last bytes, once it has grown.
         var sample: String?
     }
 
@@ -87,7 +87,7 @@ struct GrowingFiles {
         return file
     }
 
-    /// Digests of the first and last bytes within the file's `old` and `new` sizes.
+    /// Digests of the file's first and last bytes, at its `old` size and at its `new` size.
     private func samples(of path: TreePath, _ old: UInt64, _ new: UInt64) -> (String, String)? {
         let root = Descriptor(path: folder.work.root, O_DIRECTORY)
         // The task may have replaced the file with a symlink or a pipe.

@@ -11,17 +11,17 @@ struct LiveSyncPacker: Sendable {
         var paths: Set<TreePath>
         /// Whether the `--checkpoint` folders may be half-written.
         var hasNamed = false
-        /// Whether this is the last tree, so the user must be told of the skipped changes.
+        /// Whether this is the final tree, which must list the skipped files for the user.
         var isFinal = false
     }
 
     let folder: CheckpointFolder
     private let packer: CheckpointPacker
 
-    /// Files changed within this time before a kill may have been opened after the last scan.
+    /// How long before a kill a file may have been opened without any scan seeing it.
     private static let unseenTime = LiveSyncWatch.pause + CheckpointPacker.quietTimeMin
 
-    /// `nil` without live sync, or if the user named all of `/work`, which is then stored whole.
+    /// Fails without live sync, or if `--checkpoint` covers all of `/work`.
     init?(_ folder: CheckpointFolder, _ packer: CheckpointPacker) {
         guard folder.hasLiveSync, !folder.namedPaths.contains(.root) else { return nil }
         (self.folder, self.packer) = (folder, packer)
@@ -76,7 +76,8 @@ struct LiveSyncPacker: Sendable {
             if files.items.isEmpty, previous == nil, folder.lastTree == nil { return .unchanged }
             let tree = try files.write(into: writer)
             try writer.commit(tree)
-            // If more files became busy, record a version that no scan matches: the tree's digest.
+            // If files became busy after the scan, the tree lacks their changes. Record the tree's
+            // digest as the version: no scan matches that, so the next round packs again.
             folder.remember(tree.digest, as: doubts.paths == look.open ? look.version : tree.digest)
             return tree.digest == previous ? .unchanged : .stored(tree)
         }
@@ -105,7 +106,9 @@ struct LiveSyncPacker: Sendable {
         return .storedWithRemark(tree, CheckpointRemark(.folderKept, detail: obstacle.message))
     }
 
-    /// Why the final `--checkpoint` folders can't be stored; plans a rollback if half-written.
+    /// Checks the final `--checkpoint` folders, and plans a rollback if they are half-written.
+    ///
+    /// - Returns: Why they cannot be stored; `nil` if they can.
     private func judgeNamed(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
         -> CheckpointFailure?
     {
@@ -121,7 +124,7 @@ struct LiveSyncPacker: Sendable {
         return CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
     }
 
-    /// The newest readable tree; `previous` is `nil` while the newest awaits replication.
+    /// The newest tree on this node; it may be newer than `previous`, which awaits replication.
     private func latestTree(_ previous: BlobDigest?) -> (tree: BlobDigest, reader: TreeReader)? {
         for case let tree? in [folder.lastTree, previous, folder.startTree] {
             if let reader = try? packer.blobs.reader(of: tree) { return (tree, reader) }

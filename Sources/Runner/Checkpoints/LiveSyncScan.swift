@@ -3,7 +3,7 @@ import Model
 
 /// One metadata-only scan of the files that live sync stores individually.
 struct LiveSyncScan {
-    /// The task's own entries; folders omit size and times, since their entries show changes.
+    /// The task's own entries; a folder's size and times are left out as redundant.
     private var entries: [TreePath: FileStatus] = [:]
     /// The files that are open for writing.
     let open: Set<TreePath>

@@ -73,7 +73,7 @@ final class LiveSyncWatch: @unchecked Sendable {
             due = .now + packer.folder.interval
             return result
         }
-        // Report new files first; the warning waits for a round without changes.
+        // A reply holds either new files or a warning, so warn only if nothing changed.
         let isTold = result == .unchanged && (isOverdue || obstacle.cause != .busy)
         return isTold ? .notStored(obstacle) : result
     }

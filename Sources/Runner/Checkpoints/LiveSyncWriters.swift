@@ -2,7 +2,7 @@ import FileTrees
 import Glibc
 import Synchronization
 
-/// Tracks a live-sync task's files open for writing, and records those a kill would cut short.
+/// Tracks and records the files that a live-sync task has open for writing.
 final class LiveSyncWriters: Sendable {
     private struct History {
         var latest: Set<TreePath>
@@ -23,7 +23,7 @@ final class LiveSyncWriters: Sendable {
 
     /// The files that were open at the stop, or in either of the last two scans.
     ///
-    /// The last scan may have run after their process was killed.
+    /// One scan is not enough: the last may have run after the writer was killed.
     static func recorded(in folder: CheckpointFolder) -> Set<TreePath> {
         let bytes = Files.read(file(in: folder)) ?? []
         return Set(bytes.split(separator: 0).compactMap { TreePath(valid: Array($0)) })

@@ -1,8 +1,8 @@
 import FileTrees
 
-/// The files a scan found open for writing, saved for the final checkpoint and a restarted daemon.
+/// The files found open for writing, saved for the final checkpoint and daemon restarts.
 struct OpenFileRecord: Equatable {
-    /// The files that have been open for a whole interval.
+    /// The log files: those open for a whole checkpoint interval.
     var logs: Set<TreePath> = []
     /// Any one open file that is not a log.
     var unfinished: TreePath?

@@ -1,7 +1,7 @@
 import FileTrees
 import Glibc
 
-/// The files of a folder that a container's processes can write without opening them again.
+/// The files in a folder that a container's processes have open or mapped for writing.
 struct OpenWriters {
     /// The files with a writable descriptor or a writable shared mapping.
     private(set) var paths: Set<TreePath> = []

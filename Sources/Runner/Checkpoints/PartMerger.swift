@@ -6,7 +6,7 @@ struct PartMerger {
     let folder: CheckpointFolder
     let blobs: BlobStore
 
-    /// The directory with a `SharedFolder.Memory` for each tree that the next round may build on.
+    /// The directory of saved merge states (`SharedFolder.Memory`), one per recent tree.
     private var rounds: String { "\(folder.records)/rounds" }
 
     /// Merges the parts into the request's previous tree; blocks.
@@ -33,7 +33,8 @@ struct PartMerger {
                     let remark = CheckpointRemark(.rankZeroOnly, detail: "the node of rank \(rank)")
                     return merge(alone, request, remark: remark)
                 }
-                // With no initial listing, only rank 0's whole folder shows removals: start over.
+                // A part without an initial listing is rank 0's whole folder. Discard the earlier
+                // state, or files that were deleted since would remain.
                 if part.notes.initial == nil { shared = SharedFolder(after: nil) }
                 try shared.add(part, of: rank, from: reader)
                 ends.add(part.notes.end, of: rank, hasWritten: shared.writers.contains(rank))

@@ -12,10 +12,10 @@ struct PartPacker: Sendable {
 
     /// The file with the `RankPart.Notes` recorded before the program started.
     private var startFile: String { "\(folder.records)/part-start" }
-    /// A marker file for rank 0, whose part also has the files that all ranks began with.
+    /// A marker file for rank 0, whose part also has the initial files.
     private var leaderMark: String { "\(folder.records)/part-leader" }
 
-    /// When `prepare` ran; `nil` unless this is a rank that this release started.
+    /// When `prepare` ran; `nil` for a non-rank, or one that an older release started.
     var prepared: WallTime? { Files.written(startFile) }
 
     /// Notes what the folder holds before the program starts; reads no file.
@@ -64,7 +64,7 @@ struct PartPacker: Sendable {
         return try RankPart(listing, notes).write(into: writer)
     }
 
-    /// Non-empty siblings of the checkpoint folders or their parents, changed since the start.
+    /// The non-empty folders beside the checkpoint or its parents that the rank has changed.
     private var outside: Set<TreePath> {
         guard let start = prepared else { return [] }
         var found: Set<TreePath> = []

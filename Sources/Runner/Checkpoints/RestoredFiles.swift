@@ -4,7 +4,7 @@ import Model
 
 /// The files restored from rank 0's checkpoint on another rank.
 ///
-/// Unless that rank changes them, they stay out of its outputs, to not clash with rank 0's.
+/// If unchanged, they are left out of that rank's outputs, so as not to clash with rank 0's.
 struct RestoredFiles {
     private let stamps: Set<[UInt8]>
 

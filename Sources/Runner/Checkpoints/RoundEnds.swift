@@ -39,7 +39,8 @@ struct RoundEnds {
         let killed = ranks.filter { $0.end.trust == .none }
         // Killed ranks that never wrote are harmless: one rank may save for all.
         let areBystanders = !killed.contains(where: \.hasWritten)
-        // If a killed rank wrote, a save begun on a stop signal may lack its shard.
+        // If a killed rank had written files, distrust the stopped ranks too: a save that they
+        // began on the stop signal may lack the killed rank's shard.
         let cutShort = killed + (areBystanders ? [] : ranks.filter(\.end.wasStopped))
         guard let first = cutShort.min(by: { $0.end.cut < $1.end.cut }) else { return nil }
         let late = ranks.first { rank in

@@ -7,7 +7,7 @@ struct ChunkResults {
 
     /// The members of an ended chunk that are not known to have succeeded; blocks.
     ///
-    /// It reads the raw log, so it needs neither the blob store nor the daemon that started the chunk.
+    /// It reads only the raw log, so it works without the blob store and after a restart.
     ///
     /// - Returns: `nil` when all succeeded, or the container did not run several members.
     func failedMembers() -> MemberBitmap? {
@@ -19,7 +19,7 @@ struct ChunkResults {
     /// How many members of an ended chunk have failed for lack of memory; blocks.
     func outOfMemoryCount() -> Int { endOfLog()?.ends.count { $0?.cause == .outOfMemory } ?? 0 }
 
-    /// Lists the output files that one member of an ended chunk overwrote for another; blocks.
+    /// Lists the output files that a chunk's members overwrote among each other; blocks.
     func overwrittenFiles(among outputs: FileTree?, in blobs: BlobStore) -> String? {
         guard let outputs, let log = endOfLog(), !log.overwritten.isEmpty else { return nil }
         let overwritten = Set(log.overwritten)
@@ -49,6 +49,6 @@ struct ChunkResults {
 
     /// How much of a log's end to read to get every member's result, even from a killed chunk.
     ///
-    /// The results take under 40 KiB, and `magpie-chunk` repeats them after 16 times their size.
+    /// `magpie-chunk` rewrites its summary, under 40 KiB, at least every 640 KiB of log.
     private static let resultsSizeBytes: UInt64 = 1 << 20
 }

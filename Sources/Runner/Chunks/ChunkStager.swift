@@ -2,7 +2,7 @@ import FileTrees
 import Glibc
 import Model
 
-/// Turns the plan of a chunk's command into the plan of the container that runs its members.
+/// Adapts a chunk's container plan so that it runs the chunk's members.
 struct ChunkStager: Sendable {
     private let blobs: BlobStore
     private let program: String?

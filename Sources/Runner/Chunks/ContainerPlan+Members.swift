@@ -7,7 +7,7 @@ extension ContainerPlan {
     /// Where the list of members is mounted.
     static let memberFileTarget = "/dev/.magpie-members"
 
-    /// Whether each member's entry names its program, so that there is none to check in advance.
+    /// Whether the program varies by member, and so can't be checked in advance.
     var hasEntryAsProgram: Bool {
         spec.chunk?.entries != nil && spec.command.first == ArrayEntries.placeholder
             || MemberTemplate(spec)?.variesProgram == true

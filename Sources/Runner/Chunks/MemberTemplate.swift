@@ -20,7 +20,7 @@ struct MemberTemplate {
     static let sizeBytesMax = 128 << 10
     private static let braces = Array(ArrayEntries.placeholder.utf8)
 
-    /// `nil` if the spec replaces only arguments that are exactly `{}`.
+    /// Fails if the spec needs no template: only arguments that are exactly `{}` change.
     init?(_ spec: TaskSpec) {
         guard spec.chunk != nil, spec.replacesInWords || !spec.grid.isEmpty else { return nil }
         (self.spec, grid) = (spec, try? Grid(spec.grid))

@@ -7,7 +7,7 @@ package import Model
 package struct ClientFolder: Sendable {
     /// The container that has the folder.
     package let container: ContainerID
-    /// The host directory; private, because the socket in it is world-accessible.
+    /// The host directory; it is private to protect the world-accessible socket in it.
     private let directory: String
 
     /// The directory of scripts that login shells read after resetting `PATH`.

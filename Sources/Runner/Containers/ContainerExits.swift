@@ -3,7 +3,7 @@ import Model
 
 /// Determines how a created container ended.
 ///
-/// Its functions run on the container's queue. They emit preceding events, and return the last one.
+/// Each function runs on the container's queue, returns the final event, and emits any others.
 struct ContainerExits {
     let runtime: ContainerRuntime
     let guards: Guards
@@ -31,7 +31,8 @@ struct ContainerExits {
         let isOutOfMemory =
             verdict?.cause.isLackOfMemory ?? processes.ranOutOfMemory(paths, code: code)
         if var usage = processes.usage(of: paths) {
-            // A task killed to make room for others will wait for this much free memory.
+            // Report the memory measured at the kill: a task that was killed to make room for
+            // others will wait until that much is free.
             if let bytes = verdict?.memoryBytes {
                 usage.memoryPeakBytes =
                     verdict?.cause == .displaced ? bytes : max(bytes, usage.memoryPeakBytes)
@@ -57,7 +58,7 @@ struct ContainerExits {
         _ paths: ContainerPaths, _ made: ContainerStateMachine.Made, wasStarted: Bool
     ) -> ContainerEvent? {
         if Files.exists(paths.exitFile) { return collect(paths, made) }
-        // Check the disk first: destroying the container frees enough space for an exit file.
+        // Check for a full disk first, since destroying the container frees space.
         let isUnwritten =
             wasStarted && !guards.haveKilled(paths, made.guardInstance)
             && DiskSpace.isMissing(beside: paths.exitFile)

@@ -1,10 +1,10 @@
 import Glibc
 import Model
 
-/// Creates the runner's directories, and removes what containers and earlier daemons left there.
+/// Creates the runner's directories, and removes leftovers of containers and earlier daemons.
 ///
-/// A container's bundle is created first and removed last, except for its exit file. So anything
-/// without a bundle is an orphan, from a reboot (which empties `/run`) or an interrupted removal.
+/// A bundle is created first, and only the exit file outlasts it. So files without a bundle are
+/// orphans, from a reboot (which empties `/run`) or an interrupted removal.
 struct ContainerJanitor {
     let runtime: ContainerRuntime
     let quota: DiskQuota
@@ -39,8 +39,8 @@ struct ContainerJanitor {
     func remove(_ paths: ContainerPaths) {
         // Without a bundle (as on a repeated removal), assume that the program ran.
         let mayHaveRun = paths.wasStarted || !Files.exists(paths.bundle)
-        // If the namespace is dead, only the cgroup and the runtime's state files remain, and are
-        // removed directly. Otherwise the runtime deletes the container.
+        // If the namespace is dead, remove the cgroup and the runtime's state files directly.
+        // Otherwise have the runtime delete the container.
         let isGone = paths.sandbox == nil && removeGroup(of: paths)
         if !isGone, Files.isDirectory(paths.bundle) {
             runtime.delete(paths)
@@ -57,8 +57,7 @@ struct ContainerJanitor {
 
     /// Removes files and cgroups that belong to no container; call it before creating any.
     ///
-    /// It blocks startup, while the lease may expire, so layers, which may be large, are only moved
-    /// aside here and deleted later.
+    /// Layers are only moved aside and deleted later, since a slow start could cost the lease.
     func removeOrphans() {
         let names = Files.names(in: "\(configuration.runDirectory)/bundles")
         // Finish interrupted removals of bundles.
@@ -90,7 +89,7 @@ struct ContainerJanitor {
 
     /// Removes the node's cgroup and directories, once its containers are removed.
     ///
-    /// With `keepsFiles`, the kept folders stay, and so do the unpacked inputs if one of them needs any.
+    /// `keepsFiles` spares the kept folders, and the unpacked inputs if they need them.
     func purge(keepsFiles: Bool) {
         // Just-killed monitors may hold the cgroup and write to the directories until they exit.
         let end = ContinuousClock.now + Self.lastBreathMax
@@ -134,7 +133,7 @@ struct ContainerJanitor {
     }
 
     private func removeOrphan(_ paths: ContainerPaths) {
-        // After a reboot only the layer remains, so the runtime need not be called.
+        // Skip the runtime if its state and the processes are gone, as after a reboot.
         if Files.exists(paths.runtime) || !runtime.processes.all(of: paths).isEmpty {
             runtime.destroy(paths)
         }
@@ -145,7 +144,7 @@ struct ContainerJanitor {
         do {
             try trash.take(paths.layer)
         } catch {
-            // The disk may be full; delete in place, since this path is never reused.
+            // The move may fail on a full disk; delete in place, as this path is never reused.
             sweep.add { Files.remove(paths.layer) }
         }
         Files.remove(paths.exitFile)

@@ -26,7 +26,7 @@ struct ContainerLauncher {
 
     /// Has the guard create the namespace, and records it in a file for a restarted daemon.
     ///
-    /// - Returns: The namespace, the guard instance it dies with, if any, and the loss count.
+    /// - Returns: The namespace, the guard that it dies with, if any, and `Guard.lossCount`.
     func openSandbox(
         _ spec: TaskSpec, root: UnixAccount? = nil, _ paths: ContainerPaths
     ) throws(RunnerError) -> (sandbox: Sandbox, instance: Guard.Instance?, lossCount: Int) {
@@ -78,7 +78,7 @@ struct ContainerLauncher {
             try put(under: sandbox, paths)
             try checkReadOnlyMounts(of: pid, plan)
             openStreams(of: pid)
-            // The monitor holds the report pipe open, so it closes when the container ends.
+            // The monitor's report pipe closes when the container ends, which ends the network.
             if plan.spec.options.network == .outbound { try connect(paths, lifeline: reader) }
             return pid_t(exactly: pid)
         } catch {
@@ -181,7 +181,7 @@ struct ContainerLauncher {
         return arguments + options.flatMap { ["--runtime-arg", $0] }
     }
 
-    /// The launcher's mount arguments; sources are pinned against symlink swaps after the check.
+    /// The launcher's mount arguments; it pins the checked sources against symlink swaps.
     private func mountArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         var arguments: [String] = []
         if let account = plan.spec.account {

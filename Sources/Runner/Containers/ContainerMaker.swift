@@ -8,7 +8,7 @@ struct EarlyEnd: Error {
 
     init(_ event: ContainerEvent) { self.event = event }
 
-    /// Any error but a `ContainerFailure` is the node's fault, so the task may run elsewhere.
+    /// Blames the node for any error but a `ContainerFailure`, so the task may run elsewhere.
     init(after error: any Error) {
         event =
             (error as? EarlyEnd)?.event ?? (error as? ContainerFailure).map { .failed($0) }
@@ -88,20 +88,19 @@ struct ContainerMaker {
         do {
             try LayerFiles(plan, paths).write()
         } catch {
-            // These paths depend on the image, so the task may be at fault.
+            // The files written here depend on the image, so blame the task.
             throw ContainerFailure("\(error)")
         }
     }
 
-    /// Returns an error that blames the node if its disk is full or it cannot create any container;
-    /// otherwise `nil`.
+    /// An error that blames the node, if its disk is full or it can create no container.
     private func machineFault(behind failure: ContainerFailure, _ paths: ContainerPaths) -> (
         any Error
     )? {
-        // Check the layers' directory: a layer with a quota reports only its remaining quota.
+        // Check the layers' parent, since a layer with a quota reports only its own free space.
         let isDiskFull =
             failure.code == 125 && DiskSpace(of: resources.quota.directory)?.isFull == true
-        // If the runtime reports a missing program, the runtime works.
+        // A "program not found" error proves that the runtime works.
         let isProgramMissing = failure.code == 127
         guard isDiskFull || !isProgramMissing && !canMakeAny() else { return nil }
         launcher.runtime.processes.endAll(paths)
@@ -110,8 +109,7 @@ struct ContainerMaker {
 
     /// Whether this node can create a minimal container, which is removed without being started.
     ///
-    /// This fails if the runtime or monitor is missing or lacks a library, or if mounts or cgroups
-    /// give errors. No task is to blame then.
+    /// If not, no task is to blame: the runtime, monitor, mounts or cgroups are broken.
     private func canMakeAny() -> Bool {
         var generator = SystemRandomNumberGenerator()
         let task = TaskID(at: WallTime(milliseconds: 0), using: &generator)
@@ -137,7 +135,7 @@ struct ContainerMaker {
             _ = try launcher.launch(plan, paths, launcher.openSandbox(spec, paths).sandbox)
             return true
         } catch let failure as ContainerFailure {
-            // A custom root file system may lack `true`; the runtime still works.
+            // The root may lack `true`, but "not found" proves that the runtime works.
             return failure.code == 127
         } catch {
             return false
