@@ -74,7 +74,7 @@ extension Membership {
     /// How many rumours wait to be sent; at most `GossipConfiguration.rumoursMax`.
     package var rumourCount: Int { disseminator.count }
 
-    /// Whether a member's entry is from another process instance, after a restart or duplication.
+    /// Whether a member's table entry is from another process instance than the accepted one.
     package func isOutdated(_ sender: NodeID) -> Bool { sessions.isOutdated(sender, in: table) }
 
     /// Classifies a stream's peer by the ID of the key that it authenticated with.
@@ -116,8 +116,8 @@ extension Membership {
     /// The change that has evicted a node.
     package func eviction(of node: NodeID) -> KeyRingChange? { identity.ring?.eviction(of: node) }
 
-    /// The eviction to request from the lock: a cascade includes all nodes that `node` admitted,
-    /// directly or not; otherwise the nodes that it admitted directly are spared.
+    /// The eviction to request from the lock; `isCascading` also evicts all nodes that `node`
+    /// admitted, directly or not, which otherwise stay members.
     package func plannedEviction(of node: NodeID, isCascading: Bool, at now: Instant) -> Eviction {
         identity.planEviction(of: node, isCascading: isCascading, time: context.wallTime(at: now))
     }
@@ -131,7 +131,7 @@ extension Membership {
     /// Whether this is the node's current key.
     package func hasKey(under other: PublicKey) -> Bool { identity.key.publicKey == other }
 
-    /// The rows from which a restart with the current key recovers the node's ID.
+    /// The rows that map the current key to the node's ID after a restart.
     package var keyRows: [DurableWrite] {
         [MembershipRows.owner(id)]
             + (identity.ring?.certificates(about: id) ?? []).map(MembershipRows.ringChange)

@@ -177,11 +177,11 @@ package struct Membership: Sendable {
         send(disseminator.updateJoiners(at: now), emit: emit)
     }
 
-    /// Tells the failure detector how long after a deadline the next event has come.
+    /// Tells the failure detector how late this event is after the deadline, to detect a stall.
     ///
-    /// It runs before every event, so a stall is noticed even when queued packets arrive first. A deadline
-    /// that has moved into the past, as a suspicion's does when others confirm it, counts only from the
-    /// previous event.
+    /// It runs before every event, so a stall is noticed even when queued packets arrive first. The
+    /// delay counts from the previous event at the earliest, since confirmations can move a
+    /// suspicion's deadline into the past.
     private mutating func noteStall(until now: Instant) {
         guard detector.isStall(now - context.now, context: context), isMember, !isProving,
             let due = nextDeadline

@@ -1,14 +1,14 @@
-// Ends or freezes the containers of a node when its lease ends, whatever has become of the daemon.
+// Ends or freezes the containers of a node when its lease ends, even if the daemon hangs or died.
 //
 //     magpie-guard [--pause] SOCKET
 //
-// A kernel timer on CLOCK_BOOTTIME, which goes on while the machine sleeps, kills this process when
-// the daemon has not rearmed it. Each container lives in a PID namespace whose first process is a
+// A kernel timer on CLOCK_BOOTTIME, which also runs while the machine sleeps, kills this process
+// unless the daemon rearms it. Each container lives in a PID namespace whose first process is a
 // child of this one and dies with it; the kernel then kills whatever else is in the namespace. So a
 // guard that is killed, frozen or out of memory ends its containers too: it can only fail safe.
 //
 // With --pause it freezes its containers a second before the timer, kills those that it can't freeze,
-// and only then stops the timer. A later deadline thaws nothing: each container is resumed by name.
+// and only then stops the timer. A later deadline thaws nothing: each container needs a "resume".
 //
 // Requests are packets on a SOCK_SEQPACKET socket, each answered by one packet:
 //
@@ -106,8 +106,7 @@ static int fail(const char *operation, const char *subject) {
 
 // MARK: The first process of a namespace
 
-// Permanently restricts init to waiting for children, since a task that can ptrace init would gain
-// its powers.
+// Permanently restricts init to waiting for children, so that a task gains nothing by ptracing it.
 static bool lock_up(void) {
     struct sock_filter rules[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch)),
@@ -143,7 +142,7 @@ static void start_pids(uint32_t fraction) {
     if (last >= 0) (void)!write(last, text, (size_t)length);
 }
 
-// Runs a namespace's init: reaps orphans until killed, and holds nothing a container could use.
+// Runs a namespace's init, which drops all privileges and reaps orphans until killed.
 static _Noreturn void be_init(int go, bool is_bound, uint32_t pids) {
     char byte;
     if (is_bound && prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) _exit(1);
@@ -152,7 +151,7 @@ static _Noreturn void be_init(int go, bool is_bound, uint32_t pids) {
     if (write(go, "", 1) != 1) _exit(1);
     prctl(PR_SET_NAME, "magpie-init");
     prctl(PR_SET_DUMPABLE, 0);
-    // End of file means that the guard died before the death signal was set.
+    // End of file means that the guard died before the parent-death signal was set.
     if (read(go, &byte, 1) != 1) _exit(1);
     if (!lock_up()) _exit(1);
     sigset_t child;
@@ -297,7 +296,7 @@ static void control(const char *verb, pid_t init, const char *file) {
 // Writes the UID or GID map of a user namespace.
 static bool map_ids(pid_t init, const char *file, unsigned root) {
     unsigned range = (unsigned)init % USERS_RANGES;
-    // No host ID can be mapped twice, so skip the range that contains root's host ID.
+    // A host ID cannot be mapped twice, so take the next range if this one has root's host ID.
     if ((root - USERS_FIRST) / USERS_COUNT == range) range = (range + 1) % USERS_RANGES;
     unsigned first = USERS_FIRST + range * USERS_COUNT;
     char text[64], path[64];
@@ -328,7 +327,7 @@ static void open_sandbox(bool is_bound, bool has_users, uint32_t pids, unsigned 
         return refuse("open: clone");
     }
     sandboxes[count++] = (struct sandbox){.init = init, .monitor = -1, .freezer = -1};
-    // Write the ID maps before releasing init: afterwards it can only wait.
+    // Write the ID maps before letting init continue, since it then locks itself down.
     char byte;
     bool is_going = read(go[1], &byte, 1) == 1 &&
                     (!has_users || (map_ids(init, "uid_map", user) && map_ids(init, "gid_map", group))) &&
@@ -504,7 +503,7 @@ static int prepare(const char *path) {
     sigaddset(&child, SIGCHLD);
     signals = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
     if (signals < 0) return fail("watch", "child processes");
-    // The kernel sends SIGKILL, since a frozen guard could not run a handler.
+    // The timer sends SIGKILL, since a frozen guard could not run a signal handler.
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
     if (timer_create(CLOCK_BOOTTIME, &event, &timer) != 0) return fail("create", "the lease timer");
     return 0;
@@ -525,7 +524,7 @@ int main(int argc, char **argv) {
     client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     serve();
     unlink(path);
-    // Remove the socket's directory: a daemon that exited earlier could not, as it was not empty.
+    // Remove the socket's directory, which the daemon could not while the socket existed.
     char *slash = strrchr(path, '/');
     if (slash != NULL && slash != path) {
         *slash = 0;

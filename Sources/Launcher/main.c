@@ -122,8 +122,8 @@ static int show_as(int users, const char *directory, const char *target) {
     return 0;
 }
 
-// Sets the file-system UID and GID but keeps all capabilities: an overlay creates its own files as
-// the user who mounts it.
+// Sets the file-system UID and GID, which will own an overlay's internal files, but keeps all
+// capabilities.
 static bool act_as(unsigned user, unsigned group) {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct sets[2];
@@ -183,7 +183,7 @@ static int show_each_as(int users, const char *folders) {
     char *copy = strdup(folders), *rest = copy;
     int status = copy == NULL ? fail("read", folders) : 0;
     for (char *folder; status == 0 && (folder = strsep(&rest, ":")) != NULL;) {
-        // Two trees may share a layer, and no mount can be mapped twice.
+        // Skip a layer that another tree has already mounted: a mount can be ID-mapped only once.
         struct statx known = {0};
         statx(AT_FDCWD, folder, 0, 0, &known);
         if ((known.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0) status = show_as(users, folder, folder);
@@ -227,7 +227,7 @@ static int mount_root(struct users known, bool has_user_attributes, char **paths
 static int mount_inputs(struct users known, bool has_user_attributes, char **paths) {
     if (mkdir(paths[3], 0700) != 0) return fail("create", paths[3]);
     int status = known.namespace < 0 ? 0 : show_each_as(known.namespace, paths[0]);
-    // The daemon's `Overlay` reads the layers with the same options.
+    // Keep these options in step with the daemon's `Overlay`, which reads the layers.
     const char *options = has_user_attributes ? ",userxattr,index=off" : ",redirect_dir=on,metacopy=on,index=off";
     return status != 0 ? status : overlay(known, paths[0], paths + 1, options);
 }
@@ -336,7 +336,7 @@ static int prepare(int argc, char **argv, int *index) {
 }
 
 // Resets the OOM score inherited from the daemon, so that tasks are killed before the machine's
-// other services. A rootless process may be denied this, but then has no protection to give up.
+// other services. Only a rootless process may fail at this, and its score was never lowered.
 static void reset_oom_score(void) {
     int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (score < 0) return;
@@ -366,7 +366,7 @@ int main(int argc, char **argv) {
     if (status != 0) return status;
     if (!has_users) reset_oom_score();
     if (unshare(CLONE_NEWNS) != 0) return fail("create", "a mount namespace");
-    // Host unmounts must propagate here, to free the file system, but no mount propagates back.
+    // Let host unmounts propagate here, so that file systems are freed, but nothing back.
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
         return fail("set slave mount propagation on", "/");
     status = prepare(argc, argv, &index);

@@ -7,13 +7,13 @@ package struct LockConfiguration: Hashable, Sendable {
     package var raft: RaftConfiguration
     /// How long a lease is with three voters or more.
     package var leaseLength: Duration
-    /// The lease length with under three voters, when losing a voter stops the lock for longer.
+    /// The longer lease used with under three voters, where losing one voter stops the lock.
     package var leaseLengthWithFewVoters: Duration
     /// How long a voter may be dead before it is replaced.
     package var replaceAfter: Duration
     /// How long a request waits for its answer before it is sent again.
     package var requestTimeout: Duration
-    /// Breaks one rule on purpose, for tests that must notice.
+    /// A rule to break on purpose, to check that the tests catch it.
     package var mutation: LockMutation?
 
     /// The maximum drift of a clock's rate, ρ, as a fraction.
@@ -37,8 +37,10 @@ package struct LockConfiguration: Hashable, Sendable {
     static let claimsMax = LockTable.countMax
     /// The minimum number of applied entries between log compactions.
     package static let compactEvery: UInt64 = 4_096
-    /// Whether to compact the log: the entries must reach half the table's size, because a
-    /// snapshot's cost grows with the table.
+    /// Whether to compact the log.
+    ///
+    /// A snapshot's cost grows with the table, so the entries must first reach half the table's
+    /// size.
     static func isWorthCutting(
         _ count: UInt64, sizeBytes: Int, tableSizeBytes: Int
     ) -> Bool {

@@ -7,8 +7,8 @@ indirect enum LockMessage: Hashable, Sendable {
     case raft(RaftMessage)
     /// To the leader: apply a client's operations.
     case request(LockRequest)
-    /// From the leader: the results of a request, with retry delays. No results mean that it is
-    /// postponed; earlier versions ignore such a reply and resend.
+    /// From the leader: the results of a request, with retry delays. Empty `results` postpone the
+    /// request; earlier versions ignore such a reply and resend.
     case reply(boot: BootID, sequence: UInt64, results: [LockResult], retryAfter: [Duration])
     /// The sender is not the leader; names the leader, if it knows one.
     case redirect(leader: NodeID?)
@@ -210,8 +210,10 @@ extension LockMessage: WireCodable {
         }
     }
 
-    /// Pads `askWatermark`, a new process's first message: a peer challenges an unproven process
-    /// only if its packet is at least as large as the challenge.
+    /// The padding of `askWatermark`, which is a new process's first message.
+    ///
+    /// A peer must challenge a new process, but does so only if the packet is at least as large as
+    /// the challenge.
     private static let questionPaddingBytes = 16
 
     private static func renewal(
@@ -222,7 +224,7 @@ extension LockMessage: WireCodable {
         guard reader.remaining > 0 else { return .renew(session, number: number) }
         let ringChanges = try reader.fixed64()
         guard reader.remaining > 0 else {
-            // A zero fingerprint must be omitted.
+            // Reject a zero fingerprint: the canonical encoding omits it.
             guard ringChanges != 0 else { throw .notCanonical }
             return .renew(session, number: number, ringChanges: ringChanges)
         }

@@ -1,8 +1,8 @@
 import Model
 
-/// Rules of the lock that tests break one by one: each must be noticed.
+/// Rules of the lock that tests break one by one, to check that each break is caught.
 ///
-/// `Docs/Internals/Safety.md` names the schedule that breaks without each rule.
+/// `Docs/Internals/Safety.md` gives the order of events that fails without each rule.
 package enum LockMutation: String, MutationSwitch {
     // MARK: The table
 
@@ -22,7 +22,7 @@ package enum LockMutation: String, MutationSwitch {
     case freesWaiting
     /// Declares a node gone while its session is live.
     case forgetsLiving
-    /// Drops a waiting claim although its node has opened a session since the leader decided so.
+    /// Drops an absent node's claim although the node has since opened a new session.
     case dropsAfterReturn
     /// Lets a new session replace the node's last one without naming it.
     case opensUnnamed
@@ -42,11 +42,11 @@ package enum LockMutation: String, MutationSwitch {
     case forgetsLongLeases
     /// Goes on renewing a session whose expiry it has proposed.
     case renewsExpiring
-    /// Frees the claims that a new session omits at once, though a duplicate may run them.
+    /// Immediately frees claims that a new session omits, though a duplicate may still run them.
     case freesAtOpening
     /// Assumes that a new session is on the machine where the node's claims were made.
     case freesForCopies
-    /// Drops a claim whose session a copy has replaced, without waiting for that session's lease.
+    /// Drops a claim without waiting for its lease, after a duplicate has replaced its session.
     case dropsForCopies
     /// Evicts voters without replacing them first.
     case evictsSeated
@@ -57,7 +57,7 @@ package enum LockMutation: String, MutationSwitch {
 
     /// Campaigns and votes even if the candidate's log lacks committed entries.
     case leadsBehind
-    /// Votes from a copied disk, beside the voter that it was copied from.
+    /// Votes from a copied disk, while the original voter still votes too.
     case votesAsCopy
 
     // MARK: The holder
@@ -87,7 +87,7 @@ package enum LockMutation: String, MutationSwitch {
     case extendsShortened
     /// Accepts a confirmation that predates the last lease length change.
     case takesOldConfirmations
-    /// Lets a copy of a node shorten the lease that protects the original machine's claims.
+    /// Lets a duplicate shorten the lease that protects the original machine's claims.
     case shortensForCopies
     /// Logs that no long lease is left before every holder has confirmed it.
     case settlesUnconfirmed

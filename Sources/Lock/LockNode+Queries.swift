@@ -22,7 +22,7 @@ extension LockNode {
 
     // MARK: Voters
 
-    /// The voters, sorted; from a leader's latest report if this node's log is outdated.
+    /// The voters, sorted; taken from the leader's latest report if this node's log is outdated.
     package var voters: [NodeID] { tracker.voters(log.engine.members) }
 
     /// The leader, as far as this node knows.
@@ -102,7 +102,7 @@ extension LockNode {
         log.table.entries.values.compactMap(\.birthUnlessHeld).sorted()
     }
 
-    /// The first submission dot from `birth` on, of the same origin, that is not collected.
+    /// The first dot at or after `birth`, with the same boot ID, whose task is not collected.
     package func firstUncollected(from birth: BirthDot) -> BirthDot {
         log.table.collected.firstMissing(from: birth)
     }
@@ -119,10 +119,10 @@ extension LockNode {
         LockWriteQueue.pendingMax + LockConfiguration.operationsMax
     }
 
-    /// The first rows of a new cluster's log, to be written together with the cluster's identity.
+    /// The first rows of a new cluster's log; write them together with the cluster's identity.
     ///
-    /// The log writes them again when it starts. A node whose disk names a cluster but has no log waits
-    /// for a leader, and the first node would wait forever.
+    /// The log also writes them when it starts. But after a crash before that, the bootstrap node
+    /// would have a cluster and no log, and wait forever for a leader.
     package var bootstrapRows: [DurableWrite] { log.bootstrapRows }
 
     /// Returns, once, the row that ties the disk to this machine before it has a session.
@@ -136,10 +136,10 @@ extension LockNode {
         CopiedDisk.isElsewhere(image, machine)
     }
 
-    /// Whether a node that starts from this disk must not vote, because it may be a copy of a current
-    /// or future voter.
+    /// Whether a node that starts from this disk must not vote, because it may be a copy of a
+    /// current or future voter.
     ///
-    /// A sole voter keeps its vote and waits for one lease instead.
+    /// A copy of the only voter may vote, but first waits for one lease.
     package static func isCopyWithoutVote(
         _ image: DurableImage, of node: NodeID, on machine: MachineID,
         mutation: LockMutation? = nil

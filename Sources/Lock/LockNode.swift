@@ -1,14 +1,14 @@
 package import Model
 import Raft
 
-/// The lock of one node: its claims and lease, and its part in the log when it is a member of it.
+/// One node's part of the lock: its claims and lease, and its Raft log if it is a voter or learner.
 ///
-/// The components hold the state and the rules. This type passes events to them and carries out what they
-/// return; see `Routing/`. A call of `raft` can re-enter any route, so components return
-/// Raft events and only `ReplicatedLog` steps the engine.
+/// The components hold the state and the rules. This type passes events to them and carries out
+/// what they return; see `Routing/`. Calling `raft` can re-enter any handler, so components only
+/// return Raft events, and `ReplicatedLog` alone steps the engine.
 ///
-/// Source: `Docs/Internals/Safety.md`; leases after Gray and Cheriton, "Leases" (SOSP 1989); renewals are reads in
-/// the sense of Ongaro's thesis, section 6.4.
+/// Source: `Docs/Internals/Safety.md`; leases after Gray and Cheriton, "Leases" (SOSP 1989);
+/// renewals are reads in the sense of Ongaro's thesis, section 6.4.
 package struct LockNode: Sendable {
     let identity: LockIdentity
     let configuration: LockConfiguration
@@ -33,9 +33,7 @@ package struct LockNode: Sendable {
 
     /// The sender and channel of the message that is being handled.
     private(set) var incoming: (peer: NodeID, channel: Channel)?
-    /// The fingerprint of the key-ring changes that this node knows.
-    ///
-    /// Renewals carry it.
+    /// The fingerprint of the key-ring changes that this node knows; sent with renewals.
     private(set) var keyRingFingerprint: UInt64 = 0
 
     /// Restores the lock from disk.
@@ -163,7 +161,7 @@ package struct LockNode: Sendable {
         countdowns.expire(at: now)
         absences.expire(at: now)
         if recovery.idleVoterCount > 0 { recovery.checkQuorum(view: view) }
-        // Lapse an expired lease first, so that a late event cannot use it.
+        // End an expired session first, so that a late event cannot use it.
         if let session, session.leaseUntil <= now, !trustsLateClock(event) {
             client.lapse(writes: &writes, emit: emit)
         }

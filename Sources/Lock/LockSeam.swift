@@ -19,8 +19,7 @@ package enum LockEvent: Sendable {
     /// Release a claim, with a backoff before the next grant; `after` is how the attempt ended, or
     /// `nil` if it never ran.
     case release(TaskID, FencingToken, after: AttemptEnd? = .loss, notBefore: Duration)
-    /// End a task for good. An unclaimed task has no token; its birth dot shows whether it was
-    /// collected.
+    /// End a task for good; an unclaimed one has no token, and `birth` shows if it was collected.
     case close(TaskID, FencingToken?, TaskOutcome, birth: BirthDot? = nil)
     /// Declare a node gone for good; refused while its session lives.
     case forget(NodeID)
@@ -32,7 +31,7 @@ package enum LockEvent: Sendable {
     case ringChangesKnown(UInt64)
     /// These tasks were garbage-collected, so their entries may be dropped.
     case collected([BirthDot])
-    /// The node is going to leave: give up its vote, then say `leftVoters`.
+    /// The node is going to leave: give up its vote, then emit `leftVoters`.
     case leaveVoters
     /// The node is not going to leave after all.
     case stay
@@ -40,7 +39,7 @@ package enum LockEvent: Sendable {
     case watermarkSigned(CommitWatermark)
     /// The signature passed to `checkWatermark` is valid.
     case watermarkChecked(CommitWatermark)
-    /// Force a new quorum here from this node's task state, after losing most voters for good;
+    /// Force a new quorum from this node's task state, after most voters are lost for good;
     /// answered by `generationBegan` or `recoveryRefused`.
     case recover(LockRecovery)
     /// The daemon is about to stop for a while: if this node leads, let another voter lead.
@@ -49,8 +48,8 @@ package enum LockEvent: Sendable {
     case passLeadership(to: [NodeID])
     /// The guard has adopted the deadline of `leaseShortened`, or a newer one.
     indirect case guardConfirmed(LeaseLimit)
-    /// Let the lease lapse, open no other session, and be silent as a voter: another machine has
-    /// the same identity.
+    /// Another machine has this node's identity: stop voting, let the lease lapse, and open no new
+    /// session.
     case halt
     /// The time that `nextDeadline` named has come.
     case deadlineReached
@@ -68,8 +67,9 @@ package enum LockEffect: Sendable {
     case denied(TaskID, LockDenial)
     /// A session is open, and keeps these of the requested claims.
     case sessionOpened(SessionID, kept: [(TaskID, FencingToken)], leaseUntil: Instant)
-    /// This many of the node's claims were made by another machine or copy of its data directory;
-    /// they stay held until that returns, or until `forget` while this node is down.
+    /// This many of the node's claims were made by a duplicate (another machine or data directory).
+    ///
+    /// They stay held until the duplicate returns, or until `forget` while this node is down.
     case claimsElsewhere(Int)
     /// The lease is now valid until this time.
     case leaseExtended(SessionID, until: Instant)
@@ -81,22 +81,22 @@ package enum LockEffect: Sendable {
     case released(TaskID, FencingToken)
     /// The task's outcome is committed; it may differ from the one requested.
     case closed(TaskID, FencingToken?, TaskOutcome)
-    /// A node's session has expired in the log, and these claims of it are void.
+    /// A node's session has expired in the log, which voids these claims.
     case gone(NodeID, SessionID, tokens: [(TaskID, FencingToken)])
-    /// This node leads, and has found another absent node; see `LockNode.absence`.
+    /// The leader (this node) has found a newly absent node; see `LockNode.absence`.
     case absenceBegan
     /// On the leader: the requested drop of this claim is committed.
     case dropped(ContainerID)
     /// The lock has declared the node gone, or refused because its session is live.
     case forgotten(NodeID, isRefused: Bool)
-    /// This key-ring change is committed in this node's log; installing a snapshot repeats known
-    /// changes.
+    /// This key-ring change is committed in this node's log; may repeat after a snapshot.
     indirect case ringChanged(KeyRingChange)
     /// The result of a key-ring change that this node requested.
     indirect case ringChangeAnswered(KeyRingChange.Kind, RingChangeAnswer)
     /// Send the key-ring changes to a member that lacks some.
     case sendRingChanges(to: NodeID)
-    /// Report again which `LockNode.endedBirths` are collected; earlier reports overflowed.
+    /// Reports of collected tasks overflowed: report again which `LockNode.endedBirths` are
+    /// collected.
     case askForCollected
     /// This version can't decode the log or a snapshot; the node is now only a client of the lock.
     case logUnreadable
@@ -104,8 +104,8 @@ package enum LockEffect: Sendable {
     case signWatermark(FencingToken)
     /// Check the signature; answered by `watermarkChecked` if it is good.
     indirect case checkWatermark(CommitWatermark)
-    /// This voter's log lacks committed entries, as if its disk had been restored from a copy: it
-    /// does not lead until another voter has brought it up to date.
+    /// This voter's log lacks committed entries, as after restoring a backup, so it cannot lead
+    /// until it has caught up.
     case logBehind
     /// This node has entered a newly forced generation: open a session.
     case generationBegan(UInt32)
@@ -184,7 +184,7 @@ package struct AcquireRequest: Hashable, Sendable {
         self.onPartition = onPartition == .pause ? .wait : onPartition
     }
 
-    /// Whether the task ends when the attempt with this count is lost.
+    /// Whether losing the attempt with this count ends the task.
     func isLast(_ count: AttemptCount) -> Bool {
         attemptsMax.map { count.used >= $0 } == true
             || !restart.allows(.loss, failures: count.failures)

@@ -1,16 +1,16 @@
 import Glibc
 import Model
 
-/// The file format of upload caches and baselines: stamps in the order of their paths.
+/// The file format of upload caches and baselines: `Stamp`s sorted by path.
 ///
-/// A header is followed by frames, each with its size and SHA-256. Walks have the same order, so the
-/// file is read alongside them and never held in memory.
+/// A header is followed by frames, each with its size and SHA-256. A folder walk visits paths in
+/// the same order, so the file is streamed during the walk.
 private enum StampFile {
     static let header = Array("magpie stamps 1\n".utf8)
     static let frameHeaderSizeBytes = 8 + BlobDigest.sizeBytes
 }
 
-/// Reads stamps in order; a missing file has none, and a damaged one ends at the damage.
+/// Reads stamps in order, up to any damage; a missing file counts as empty.
 final class StampReader {
     private var file: Descriptor?
     private var stamps: ArraySlice<Stamp> = []
@@ -51,7 +51,7 @@ final class StampReader {
 
 /// Writes stamps to a temporary file, which replaces the real one on `commit`.
 ///
-/// Errors are deferred until then, since a cache can ignore them.
+/// Only `commit` reports errors, since a cache can ignore them.
 final class StampWriter {
     private let path: String
     private let temporary: FileName

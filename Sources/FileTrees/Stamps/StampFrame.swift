@@ -1,18 +1,20 @@
 import Model
 
-/// What a local entry looked like when it was packed or unpacked, and where its content is stored.
+/// A local entry's status when it was packed or unpacked, and where its content is stored.
 struct Stamp: Hashable, Sendable {
     var path: TreePath
     var status: FileStatus
-    /// Where the content is stored; empty in a baseline, or if an edit could go unnoticed.
+    /// The blob ranges that hold the content.
+    ///
+    /// Empty in a baseline, and if the file could be edited without changing `status`.
     var extents: [Extent] = []
-    /// Whether the file was sent although Git-ignored, so it may have no other copy.
+    /// Whether the file was uploaded although Git ignores it; Git then has no copy of it.
     var isIgnored = false
 
     /// Files with more extents (about 80 GiB) are read again by every upload.
     static let extentCountMax = 65_536
 
-    /// Adds the next extent of the file; one beyond the bound makes the stamp incomplete.
+    /// Adds the file's next extent, unless the stamp already has `extentCountMax`.
     mutating func add(_ extent: Extent) {
         if extents.count < Self.extentCountMax { extents.append(extent) }
     }
@@ -27,7 +29,7 @@ struct StampFrame {
     private var extents = ExtentEncoder()
 
     static let sizeBytesMax = 4 << 20
-    /// Stores `isIgnored` in the mode; an older client treats such a file as changed.
+    /// The mode bit that stores `isIgnored`; older clients see such a file as changed.
     private static let ignoredBit: UInt32 = 1 << 20
 
     var content: [UInt8] { writer.bytes }

@@ -1,17 +1,17 @@
 import Glibc
 package import Model
 
-/// A file that remembers in which blobs each local file was stored, so that it is not read again.
+/// Records which blobs hold each local file, so that unchanged files are not read again.
 ///
-/// It is keyed by paths in the tree, so each set of sources needs its own. A cache that is missing,
-/// damaged or cannot be written only costs time.
+/// It is keyed by paths in the tree, so each set of sources needs its own cache. A missing, damaged
+/// or unwritable cache only costs time.
 package struct UploadCache: Sendable {
     let path: String
 
     /// The most blobs that are reused; files in other blobs are read again.
     private static let blobCountMax = 262_144
 
-    /// Names the file, whose folder must exist.
+    /// Uses the cache file at `path`, whose folder must exist.
     package init(path: String) {
         self.path = path
     }
@@ -27,7 +27,7 @@ package struct UploadCache: Sendable {
 
     /// The blobs that are worth reusing.
     ///
-    /// Packs of which less than a quarter is still in use are left out, so their files are repacked.
+    /// A blob is left out if less than a quarter of it is still in use, so its files are repacked.
     package func blobs() -> [BlobDigest] {
         var unusedBytes: [BlobDigest: Int] = [:]
         var blobs: [BlobDigest] = []

@@ -11,7 +11,7 @@ extension FileName {
 extension Descriptor {
     // MARK: Folders
 
-    /// Opens for reading; never blocks, even if a FIFO has taken the name.
+    /// Opens a file for reading; never blocks, even on a FIFO.
     func openFile(_ name: FileName, follows: Bool = false) -> Descriptor? {
         open(name, O_RDONLY | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW))
     }
@@ -38,7 +38,7 @@ extension Descriptor {
 
     var status: FileStatus? { rawStatus.map { FileStatus($0) } }
 
-    /// Compares the rest of two files, of about this size.
+    /// Compares two files from their current offsets; `sizeBytes` sizes the buffer.
     func hasSameContent(as other: Descriptor, sizeBytes: UInt64) -> Bool {
         let count = Int(min(sizeBytes + 1, 256 << 10))
         while let ours = read(count: count), let theirs = other.read(count: count) {
@@ -56,7 +56,7 @@ extension Descriptor {
         return bytes.withUnsafeBytes { $0.baseAddress.map { memcmp($0, own, own.count) } ?? 0 } == 0
     }
 
-    /// Appends to a file of this size, and leaves holes where whole blocks are zero.
+    /// Appends to a file whose size is `sizeBytes`, leaving holes for all-zero blocks.
     func writeSparsely(_ bytes: ArraySlice<UInt8>, at sizeBytes: UInt64) -> Bool {
         let blockSizeBytes = 4_096
         guard bytes.count >= blockSizeBytes else { return write(bytes) }

@@ -42,18 +42,18 @@ enum FileClock {
         return nanoseconds(time)
     }
 
-    /// The coarsest timestamp resolution that this timestamp's file system is likely to have.
+    /// Guesses the file system's timestamp resolution from one timestamp, erring coarse.
     static func resolution(of timestamp: Int64) -> Int64 {
         if timestamp % second == 0 { return 2 * second }
         return timestamp % (second / 100) == 0 ? second / 100 : 1
     }
 
-    /// Whether any change from this moment on gets a later timestamp.
+    /// Whether a file changed from now on would get a later timestamp than this.
     static func hasPassed(_ timestamp: Int64) -> Bool {
         timestamp <= now - resolution(of: timestamp)
     }
 
-    /// Waits until `hasPassed`, but no longer than a tick can take, in case the clock is set back.
+    /// Waits until `hasPassed`, but at most about one tick, in case the clock is set back.
     static func waitUntilPassed(_ timestamp: Int64) {
         for _ in 0..<resolution(of: timestamp) / 1_000_000 + 50 {
             if hasPassed(timestamp) { return }
@@ -61,7 +61,7 @@ enum FileClock {
         }
     }
 
-    /// Times beyond the years 1678 to 2262 are clamped.
+    /// Converts to nanoseconds, clamping times outside the years 1678 to 2262.
     static func nanoseconds(_ time: timespec) -> Int64 {
         let bound = Int64.max / second - 1
         return min(max(Int64(time.tv_sec), -bound), bound) * second + Int64(time.tv_nsec)

@@ -7,7 +7,7 @@ struct FolderListing {
     private var starts: [UInt32] = []
     private var position = 0
 
-    /// Reads a folder until it has more than `countMax` names; `nil` with `errno` on failure.
+    /// Reads a folder's names, at most `countMax` + 1; `nil` with `errno` on failure.
     init?(_ folder: Descriptor, countMax: Int) {
         let code = folder.forEachEntry { name, _ in
             starts.append(UInt32(text.count))

@@ -10,7 +10,7 @@ final class LayerWriter {
     private let suffix: String?
     private let clashed: (TreePath) -> Void
     private var current: (new: NewEntry, isNameTaken: Bool)?
-    /// A folder that is left out with all below it.
+    /// The folder whose whole subtree is being skipped.
     private var skipped: TreePath?
     /// The new name of each file whose name was taken; empty if the file was left out.
     private var otherNames: [TreePath: [UInt8]] = [:]
@@ -104,7 +104,7 @@ final class LayerWriter {
         try leaveOut(new.entry, in: parent)
     }
 
-    /// The name itself, then the alternatives that a merge on the user's machine would try.
+    /// The names to try for an entry: its own, then suffixed ones, as in a merge.
     private func names(for name: [UInt8]) -> some Sequence<[UInt8]> {
         (0...(suffix == nil ? 0 : Self.besideCountMax)).lazy.map { [suffix] number -> [UInt8] in
             guard number > 0, let suffix else { return name }

@@ -2,14 +2,14 @@ import Model
 
 /// Unpacks several trees into one folder that nobody else uses yet.
 ///
-/// Folders are merged, and the first tree to bring a name keeps it. As with `TreeUnpacker`, no link is
-/// followed, so a link of one tree cannot lead a later tree out of the folder.
+/// Folders are merged; if names clash, the earlier tree wins. Symlinks are never followed, so one
+/// tree's link cannot make a later tree write outside the folder.
 package final class LayeredUnpacker {
     /// The new paths of entries whose own paths were taken.
     package private(set) var renamed = PathTally()
     /// The entries that were left out because their paths were taken.
     package private(set) var displaced = PathTally()
-    /// The entries that were left out as `exclusions` of `add`.
+    /// The entries that were left out because of `add`'s `exclusions`.
     package private(set) var excluded = PathTally()
 
     private let folder: String
@@ -27,11 +27,11 @@ package final class LayeredUnpacker {
     ///   - manifest: The tree.
     ///   - path: The part to unpack, at the same path; link targets and database journals come too.
     ///   - exclusions: Files and links to leave out.
-    ///   - omitted: What to leave out with all below it, without counting it.
+    ///   - omitted: Subtrees to leave out, without counting them in `excluded`.
     ///   - defers: Whether a file or link of the part is left to `fill`.
-    ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
+    ///   - suffix: Added to an entry's name if a different entry already has that name. Without
     ///     a suffix, such an entry is left out.
-    ///   - source: Has the tree's blobs.
+    ///   - source: Supplies the tree's blobs.
     ///   - admit: Called with the part's size before anything is written; may throw to refuse it.
     /// - Returns: Whether the tree has anything there; if not, nothing was written.
     /// - Throws: `FileTreeError`, or the error of `source` or `admit`; some entries may be in place.
@@ -87,7 +87,7 @@ package final class LayeredUnpacker {
     /// Whether any tree has put an entry at a path.
     package func has(_ path: TreePath) -> Bool { MergeHistory.exists(path, in: folder) }
 
-    /// Writes the baseline of all that is in the folder, if the options ask for one.
+    /// Writes the folder's baseline, if the options ask for one.
     package func finish() throws {
         guard let baseline = options.baselinePath.map(StampWriter.init) else { return }
         var walkOptions = PackOptions()

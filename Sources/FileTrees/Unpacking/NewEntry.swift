@@ -1,6 +1,6 @@
 import Glibc
 
-/// A file or link that is being written; it is removed again unless it is kept.
+/// A file or link that is being written; deinit removes it unless `keep` was called.
 final class NewEntry {
     let entry: TreeEntry
     let folder: OutputFolder
@@ -35,7 +35,7 @@ final class NewEntry {
         if !isKept { folder.file.remove(name) }
     }
 
-    /// The path of the partial file, which stays if the download ends now.
+    /// The path of the partial file that an interrupted download would leave behind.
     var partialPath: String? {
         partial.map {
             folder.localPath(of: $0.name.text.dropLast().map { UInt8(truncatingIfNeeded: $0) })
@@ -47,8 +47,8 @@ final class NewEntry {
 
     /// Writes the next bytes.
     ///
-    /// A large file is written only once it differs from the local `target`, and then as a
-    /// `PartialFile`.
+    /// A large file is not written while it matches the existing file `target`. From the first
+    /// difference on, it is written as a `PartialFile`.
     func write(_ bytes: ArraySlice<UInt8>, for target: [UInt8]? = nil) throws(FileTreeError) {
         if let target, sizeBytes == 0, bytes.count >= PartialFile.sizeBytesMin {
             matching = MatchingFile(named: target, in: folder.file)
@@ -120,7 +120,7 @@ final class NewEntry {
         guard utimensat(parent, name.text, times, flags) == 0 else { throw failure }
     }
 
-    /// Like `complete(owner:)`, but a file gets this access, or keeps what it was created with.
+    /// Sets the mtime, applies `access` (if given) to a file, and closes it.
     func complete(access: LocalAccess?, needsContent: Bool = true) throws(FileTreeError) {
         if needsContent { try writeMatched() }
         guard let file else { return try complete() }
@@ -129,7 +129,7 @@ final class NewEntry {
         else { throw failure }
     }
 
-    /// Waits until the content is on the disk; must come before `complete`.
+    /// Calls fsync; must come before `complete`.
     func synchronize() throws(FileTreeError) {
         if let file, fsync(file.number) != 0 { throw failure }
     }

@@ -57,7 +57,7 @@ struct OutputFolder {
         return folder
     }
 
-    /// Opens a subfolder; if we own it and it is read-only, it is writable until closed.
+    /// Opens a subfolder; a read-only one that we own is made writable until closed.
     func open(_ entry: TreeEntry, named name: [UInt8]) throws(FileTreeError) -> OutputFolder {
         guard let opened = file.openFolder(FileName(name)) else {
             throw .system("open the folder", localPath(of: name))
@@ -83,7 +83,7 @@ struct OutputFolder {
     }
 }
 
-/// The folders from the destination down to the current entry; an error closes them too.
+/// The open folders from the destination down to the current entry; closed on error too.
 final class FolderStack {
     private var folders: [OutputFolder]
 

@@ -5,12 +5,13 @@ import Model
 package struct TreeListing: Sendable {
     /// Whether some path has more than `pathSizeBytesUsual` bytes.
     package private(set) var hasLongPath = false
-    /// A sample of the files, by fingerprint, with their weights; a heavier file is likelier to be in it.
+    /// A random sample of the files, biased to large ones: each one's weight by fingerprint.
     ///
-    /// Trees that share most of their content share most of their samples (weighted bottom-k sampling).
+    /// Trees that share most of their content share most of their samples (weighted bottom-k
+    /// sampling).
     package private(set) var sample: [UInt64: UInt64] = [:]
 
-    /// The longest path that overlayfs can rename, less room for a slash and a suffix.
+    /// The longest path that overlayfs can rename, minus room for a slash and a suffix.
     private static let pathSizeBytesUsual = 224
     private static let sampleCount = 64
 
@@ -60,10 +61,10 @@ package struct TreeDelta {
     package private(set) var isWorthwhile = false
     /// For each entry of the new tree in order, whether the layer has it.
     private(set) var isWritten: [Bool] = []
-    /// The topmost of the paths that only the old tree has, in order.
+    /// The roots of the subtrees that only the old tree has, in order.
     private(set) var removed: [TreePath] = []
 
-    /// The least shared `weight` for reuse; at least a quarter of the old tree must be shared too.
+    /// Reuse needs the trees to share this much `weight`, and a quarter of the old tree.
     private static let sharedWeightMin: UInt64 = 1 << 20
 
     /// Compares two files that `TreeListing` wrote.
@@ -72,7 +73,9 @@ package struct TreeDelta {
         var (oldWeight, sharedWeight): (UInt64, UInt64) = (0, 0)
         /// The new tree's folders above the current path.
         var above: [(path: TreePath, index: Int)] = []
-        /// The latest removed or non-folder path, which hides the old tree's entries below it.
+        /// The last path that the new tree removes or has as a non-folder.
+        ///
+        /// It already hides the old tree's entries below it, so they need no whiteout.
         var hiding: TreePath?
         func writeFolders(above path: TreePath) {
             for folder in above where folder.path.contains(path) { isWritten[folder.index] = true }
@@ -108,6 +111,6 @@ package struct TreeDelta {
 }
 
 extension FileStatus {
-    /// What it costs to write the entry, in bytes: creating one takes about as long as writing 16 KiB.
+    /// The cost of writing the entry: its size, plus 16 KiB for the time to create it.
     fileprivate var weight: UInt64 { sizeBytes + (16 << 10) }
 }

@@ -38,9 +38,10 @@ package enum TreeUnpacker {
         }
     }
 
-    /// Merges into a user's folder, which is created if it is missing.
+    /// Merges a tree into a user's folder, which is created if it is missing.
     ///
-    /// Each file appears atomically. No local content is lost, and nothing that changed is replaced.
+    /// Each file appears atomically. No local content is lost, and no locally changed file is
+    /// replaced.
     @discardableResult
     package static func merge(
         _ root: BlobDigest, from source: some BlobSource, into destination: String,

@@ -20,7 +20,7 @@ package struct UnpackOptions {
     ///
     /// Any later `chown` or `chmod` of an entry counts as a change.
     package var baselinePath: String?
-    /// Writes only this layer of the tree, with overlayfs's whiteouts for what it removes.
+    /// If set, only this overlayfs layer is written, with whiteouts for removed paths.
     package var delta: TreeDelta?
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }

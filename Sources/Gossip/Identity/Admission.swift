@@ -6,7 +6,7 @@ package struct Admission: Hashable, Sendable {
     var nodeKey: PublicKey
     /// The invitation that the joiner presented.
     var invitation: JoinToken.Invitation
-    /// The token key's signature over the node key: the joiner knew the token's secret.
+    /// The token key's signature of `nodeKey`, which proves that the joiner had the token.
     var tokenSignature: [UInt8]
     /// The sponsor, which checked the invitation while it was valid.
     var admitter: NodeID

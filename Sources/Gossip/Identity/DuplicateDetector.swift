@@ -3,10 +3,9 @@ import Model
 /// Detects another daemon with this node's key (a copied data directory, or a stolen key), and
 /// decides which one stops.
 ///
-/// The younger process stops once a member has refused it in favour of the other, and the other has
-/// replied directly that it is older. So neither a member nor a thief alone can stop a node. The
-/// older process also stops if every member refuses it. A node that reaches no member queries the
-/// address stored on its disk.
+/// This process stops if a member refuses it and the other daemon replies that it is older. Both
+/// are required, so neither a member nor a key thief alone can stop a node. An older process stops
+/// only if every member refuses it. A node that reaches no member queries its own former address.
 struct DuplicateDetector: Sendable {
     /// What `Membership` does next; actions are performed in order.
     enum Action {
@@ -28,7 +27,7 @@ struct DuplicateDetector: Sendable {
         var isOlder: Bool
     }
 
-    /// The wait after a start at a new address: the earlier process may still run at the former one.
+    /// After a start at a new address, the check whether a daemon still runs at the old one.
     private struct StartupCheck: Sendable {
         let address: PeerAddress
         let endsAt: Instant
@@ -37,7 +36,7 @@ struct DuplicateDetector: Sendable {
 
     private let startedAt: Instant
     private let ownAddress: PeerAddress
-    /// The address on this node's disk, if it differs from `ownAddress`.
+    /// This node's address as stored on disk, if it differs from `ownAddress`.
     private var formerAddress: PeerAddress?
     private var startupCheck: StartupCheck?
     /// The duplicate process that has replied, if any.
@@ -67,7 +66,7 @@ struct DuplicateDetector: Sendable {
     /// When the check next needs `continueStartupCheck`.
     var nextDeadline: Instant? { startupCheck.map { min($0.nextQuery, $0.endsAt) } }
 
-    /// Starts the check if the disk names another address.
+    /// Starts the startup check if this node's stored address has changed.
     mutating func restore(_ rows: MembershipRows, context: NodeContext) {
         for alive in rows.members where alive.subject == context.id && alive.address != ownAddress {
             formerAddress = alive.address
@@ -106,8 +105,8 @@ struct DuplicateDetector: Sendable {
         }
         emit(.dropped(reason: "own key under another boot"))
         guard packet.channel == .datagram else { return [] }
-        // The packet may be a replay, so query its sender. Query before answering, because a
-        // process that stops on the answer sends nothing more.
+        // The packet may be a replay, so query its sender. Send the query before the answer: the
+        // answer may stop the sender, which then could not reply.
         var actions: [Action] = []
         if sessions.isChallengeDue(for: packet, at: context.now) {
             actions.append(.query(packet.source))
@@ -192,7 +191,8 @@ struct DuplicateDetector: Sendable {
     }
 
     private func mustYield(to other: Duplicate, table: MemberTable) -> Bool {
-        // With no live peer to refuse it, a node yields only to a process at its former address.
+        // No member has refused this process: stop only if it has no live peer and the duplicate is
+        // at its former address.
         guard !refusers.isEmpty else { return table.isAlone && other.address == formerAddress }
         return other.isOlder || table.others(where: \.isProbed).allSatisfy(refusers.contains)
     }

@@ -14,11 +14,11 @@ extension Identity {
     /// Whether a committed eviction names the node.
     func isEvicted(_ node: NodeID) -> Bool { ring?.isEvicted(node) ?? false }
 
-    /// Whether a node's statements are gossiped; not if its admission is void.
+    /// Whether to gossip a node's statements: true for members and explicitly evicted nodes.
     func sharesStatements(of node: NodeID) -> Bool { key(of: node) != nil || isEvicted(node) }
 
-    /// Plans a node's eviction: a cascade includes all nodes that it admitted, directly or not;
-    /// otherwise the nodes that it admitted directly are spared.
+    /// Plans a node's eviction; `isCascading` also evicts all nodes that it admitted, directly or
+    /// not, which otherwise stay members.
     func planEviction(of node: NodeID, isCascading: Bool, time: WallTime) -> Eviction {
         let cascade = isCascading ? ring?.admitted(by: [node], isTransitive: true) ?? [] : []
         let nodes = [node] + cascade.filter { !isEvicted($0) }

@@ -2,10 +2,10 @@ import Model
 
 /// This node's key, the cluster's key ring, and the rules by which either changes.
 ///
-/// Key-ring changes (evictions and key rotations) are committed by the lock, signed by its voters, and
-/// never undone. In a rotation the old key signs for the new one, the lock decides which request came
-/// first, and from then on the old key is invalid. The node keeps its ID, on which its sessions, claims,
-/// votes and tokens depend.
+/// Key-ring changes (evictions and key rotations) are committed by the lock, signed by its voters,
+/// and never undone. In a rotation the old key signs the new one. The first such request that the
+/// lock commits wins, and invalidates the old key. The node keeps its ID, on which its sessions,
+/// claims, votes and tokens depend.
 struct Identity: Sendable {
     /// What to do with a key-ring change that a peer has sent.
     enum Verdict {
@@ -77,8 +77,8 @@ struct Identity: Sendable {
             self.nextKey = nil
             isRotationUnreported = true
         } else {
-            // The lock may have committed the rotation already; if so, a peer reports it during this
-            // pause. A joiner retries for twice as long.
+            // Pause admissions until a peer can report whether the lock committed the rotation.
+            // Joiners retry for twice as long as this pause.
             let configuration = context.configuration
             admissionsPausedUntil =
                 context.now + configuration.joinTimeout * (configuration.joinAttemptsMax / 2)
@@ -115,15 +115,14 @@ struct Identity: Sendable {
 
     // MARK: Key-ring changes
 
-    /// Records the lock's voters; they are persisted, because the last known set still holds after a
-    /// restart.
+    /// Records the lock's voters, and persists them for use after a restart.
     mutating func setVoters(_ list: [NodeID], emit: (GossipEffect) -> Void) {
         guard !list.isEmpty, voters != Set(list) else { return }
         voters = Set(list)
         if ring != nil { emit(.persist([MembershipRows.voters(list.sorted())])) }
     }
 
-    /// Signs a change that is in this node's own log.
+    /// Signs a key-ring change that this node's copy of the lock's log contains.
     func certify(_ ringChange: KeyRingChange) -> KeyRingChangeCertificate? {
         guard let cluster else { return nil }
         var certificate = KeyRingChangeCertificate(ringChange: ringChange, signer: id)
@@ -133,8 +132,8 @@ struct Identity: Sendable {
 
     /// The certificates of a node's key rotations and eviction, to send to a peer.
     ///
-    /// A voter that still has its first key, which all nodes know, re-signs certificates about
-    /// other nodes: a peer that was offline may not know the original signer.
+    /// A peer that was offline may not know the signer's key. So a voter that never rotated its own
+    /// key, which all nodes therefore know, re-signs certificates about other nodes.
     func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
         guard let ring else { return [] }
         let known = ring.certificates(about: node)
@@ -159,7 +158,7 @@ struct Identity: Sendable {
         let (signature, signer) = (certificate.signature, certificate.signer)
         let statement = certificate.statement(in: ring.cluster)
         if ring.verify(signature, of: statement, by: signer) { return .apply }
-        // Signed with a key that the voter has rotated since: the leader will send it again.
+        // Ignore a change signed with the voter's retired key; the leader will resend it.
         return ring.verify(signature, of: statement, byFormer: signer) ? .ignore : .forged
     }
 
@@ -171,7 +170,8 @@ struct Identity: Sendable {
         guard let voided = ring?.changeRing(certificate) else { return nil }
         fingerprint ^= ringChange.fingerprint
         let isEvicted = evictsSelf(ringChange, voiding: voided)
-        // One atomic write, so a restart finds the node's ID after a rotation, or its eviction.
+        // Write the change together with this node's ID (after a rotation) or its eviction, so that
+        // a crash cannot leave one without the other.
         let owner = ringChange.rotatedNode == id ? [MembershipRows.owner(id)] : []
         let eviction = isEvicted ? [MembershipRows.ownEviction(by: ringChange.mark)] : []
         emit(.persist(owner + eviction + [MembershipRows.ringChange(certificate)]))
@@ -182,9 +182,9 @@ struct Identity: Sendable {
 
     /// Whether this node has never learned the voters, and this change evicts it.
     ///
-    /// No leader contacts a node that is evicted before its first lease, so this change is accepted
-    /// from any member. That is safe: a member could block a joiner anyway, and all other changes
-    /// need a voter.
+    /// A node evicted before its first lease never hears from a leader, so it accepts its eviction
+    /// from any member. That is safe: a member could block the join anyway, and all other changes
+    /// still need a voter's signature.
     private func evictsThisJoiner(_ certificate: KeyRingChangeCertificate) -> Bool {
         guard voters.isEmpty, var ring, let voided = ring.changeRing(certificate) else {
             return false
@@ -192,9 +192,9 @@ struct Identity: Sendable {
         return evictsSelf(certificate.ringChange, voiding: voided)
     }
 
-    /// Whether a change names this node or voids its admission.
+    /// Whether a change evicts this node or voids its admission.
     ///
-    /// Absence from the ring proves nothing: the disk may have lost an admission.
+    /// Being absent from the ring is not enough: the disk may have lost the admission.
     private func evictsSelf(_ ringChange: KeyRingChange, voiding voided: [NodeID]) -> Bool {
         ringChange.evicted.contains(id) || voided.contains(id)
     }
@@ -232,7 +232,7 @@ struct Identity: Sendable {
     mutating func reportRestoredRotation(emit: (GossipEffect) -> Void) {
         guard isRotationUnreported else { return }
         isRotationUnreported = false
-        // Older versions wrote the owner row after the rotation, and may have crashed before it.
+        // Older versions wrote the node's ID separately, so a crash may have lost that row.
         emit(.persist([MembershipRows.owner(id)]))
         emit(.keyRotated(key.publicKey))
     }

@@ -2,8 +2,7 @@ import Model
 
 /// A liveness check of a node's known process instance, begun when a second one appears.
 ///
-/// The nonce is drawn after the second appears. So a reply proves that the known instance was still
-/// running by then, and that both ran at once.
+/// The nonce is drawn after the second appears, so a reply proves that both ran at once.
 struct Inquiry: Sendable {
     let node: NodeID
     /// The known process instance, which is queried.
@@ -29,7 +28,7 @@ struct Inquiry: Sendable {
 struct Inquiries: Sendable {
     private var active: [NodeID: Inquiry] = [:]
 
-    /// The most concurrent inquiries; further new instances wait for their next message.
+    /// The most concurrent inquiries; beyond it, a new instance's next message retries.
     static let activeMax = 256
 
     var count: Int { active.count }

@@ -13,16 +13,16 @@ struct InstanceArbiter: Sendable {
         case wait([Outgoing])
     }
 
-    /// A step in the outcome of an inquiry.
+    /// A step to take, in order, when an inquiry ends.
     ///
-    /// They are performed in order. `accept` releases held packets, which may change what later steps find.
+    /// `accept` handles held packets, which may change the state that later steps see.
     enum Action {
         case send(Outgoing)
         /// Accept this process instance of the node.
         case accept(BootID, of: NodeID, PeerSession.Proof)
         /// Record the original's answer, and forget the other instances.
         case confirm(AuthenticPacket)
-        /// Count a duplicate, and send it `refusal` if it has answered from an address.
+        /// Count a duplicate, and send it a `refusal` if its address is known.
         case reject(BootID, of: NodeID, at: PeerAddress?)
         /// Apply the alive message that was waiting for the inquiry.
         case adopt(AliveStatement)
@@ -30,7 +30,7 @@ struct InstanceArbiter: Sendable {
         case refresh(NodeID)
     }
 
-    /// The challenges to originals that await an answer.
+    /// The pending liveness checks of original instances.
     private(set) var inquiries = Inquiries()
 
     /// When an inquiry next needs `timeOut`.
@@ -50,7 +50,7 @@ struct InstanceArbiter: Sendable {
             switch proof.channel {
             case .datagram:
                 proof.source == original.address || proof.source == sessions[node]?.source
-            // A challenge by stream goes to the table's address and nowhere else.
+            // A stream challenge goes to the member table's address, so compare that.
             case .stream: table.address(of: node) == original.address
             }
         guard !isAtSameAddress else { return .accept }
@@ -69,7 +69,7 @@ struct InstanceArbiter: Sendable {
             original.boot != alive.boot, table.boot(of: node) != alive.boot
         else { return .accept }
         if sessions[node]?.isRetired(alive.boot) == true {
-            // A replaced instance may still be running, and would take precedence: challenge it.
+            // Challenge the replaced instance: if it still runs, it is reinstated.
             let challenge = sessions.challengeRetired(
                 alive.boot, of: node, at: alive.address, key: key, context: context)
             return .wait(challenge.map { [$0] } ?? [])
@@ -99,7 +99,8 @@ struct InstanceArbiter: Sendable {
         }
         actions.append(.confirm(packet))
         for pending in sessions[node]?.pending ?? [] where pending.boot != inquiry.boot {
-            // An instance that answered after the inquiry began may be the original's successor.
+            // Reject only instances that were running before the inquiry began. A later one may be
+            // the original, restarted after its reply.
             guard let proof = pending.proof, proof.at <= inquiry.begun else { continue }
             let address = proof.channel == .datagram ? proof.source : nil
             actions.append(.reject(pending.boot, of: node, at: address))
@@ -140,7 +141,7 @@ struct InstanceArbiter: Sendable {
 
     /// The refusal to send to a duplicate; `nil` if it is in fact the accepted instance.
     ///
-    /// The duplicate must have replied from `address`, so that no third party is flooded.
+    /// Pass only an `address` that the duplicate replied from, so that no third party is flooded.
     func refusal(
         of duplicate: BootID, _ node: NodeID, at address: PeerAddress, sessions: PeerSessions,
         table: MemberTable, context: NodeContext

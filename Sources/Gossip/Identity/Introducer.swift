@@ -2,8 +2,8 @@ import Model
 
 /// Sends credentials to peers that cannot authenticate this node, or that this node rejects.
 ///
-/// They go by stream, to whatever key answers: a peer that does not know this node's key could not decrypt
-/// a datagram, this node may not know the peer's key, and credentials are no secret.
+/// They are not secret, and go by stream without checking the peer's key. An encrypted datagram
+/// would need each side to know the other's key.
 struct Introducer: Sendable {
     private var seeds = SeedContacts()
     /// Rate-limits rejection notices, across all nodes.
@@ -32,12 +32,12 @@ struct Introducer: Sendable {
         return .toAnyKey(message, member, at: address, cluster: cluster)
     }
 
-    /// Counts a reconnection round, and introduces this node to each due seed at which no live member is
-    /// known.
+    /// Introduces this node to the seeds that are due in this reconnection round, except those at a
+    /// live member's address.
     ///
-    /// This finds members whose stored addresses are all out of date (`Docs/Internals/Decisions/0041`). The
-    /// seed's identity is unknown, so the frame names no receiver. A member that gets it probes this node,
-    /// and so reveals its own address.
+    /// This finds members whose stored addresses are all out of date
+    /// (`Docs/Internals/Decisions/0041`). The seed's ID is unknown, so the frame names no receiver.
+    /// A member that gets it probes this node, which reveals its address.
     mutating func contactSeeds(
         isLeaving: Bool, table: MemberTable, identity: Identity
     ) -> [Outgoing] {
@@ -75,8 +75,8 @@ struct Introducer: Sendable {
 
     /// An introduction with a node's credentials; `nil` if there are none.
     ///
-    /// It has the newest key-ring changes about the node and its `sponsors` that fit, then
-    /// optionally its nearest admissions and its alive message.
+    /// As space allows, it holds the newest key-ring changes about the node and its `sponsors`.
+    /// `withAdmissions` adds the end of the node's admission chain, and its alive message.
     static func message(
         about node: NodeID, sponsors: [NodeID] = [], withAdmissions: Bool = false,
         table: MemberTable, identity: Identity
@@ -106,8 +106,7 @@ struct Introducer: Sendable {
 
     /// The address in a rejected node's introduction, if the node has signed it.
     ///
-    /// The member table may lack it: a copied disk can run elsewhere, and a node that joined too
-    /// late was never added.
+    /// The member table may lack it: the node may run from a copied disk, or never have been added.
     private static func signedAddress(in envelope: Envelope, identity: Identity) -> PeerAddress? {
         guard let cluster = identity.cluster, GossipMessage.isIntroduction(envelope.payload),
             case .introduction(let key, let credentials)? = try? GossipMessage(

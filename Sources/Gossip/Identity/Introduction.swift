@@ -1,16 +1,16 @@
 import Model
 
-/// Credentials that a peer has sent: who admitted it, why it has a new key, or why the receiver is rejected.
+/// A peer's credentials: its admissions, its key rotations, or the changes that reject the
+/// receiver.
 ///
-/// Each credential carries its own signature. So it is valid when replayed, and before either node has
-/// answered the other's challenge.
+/// Each is signed on its own, so it is safe to accept even if replayed, or before any challenge.
 struct Introduction {
     let envelope: Envelope
     /// The key that has signed the packet.
     let key: PublicKey
     let credentials: [Rumour]
 
-    /// Whether it has only admissions (bounded), ring changes and the sender's alive message.
+    /// Whether it has only admissions (not too many), ring changes and the sender's alive message.
     var isWellFormed: Bool {
         let areCredentials = credentials.allSatisfy { rumour in
             switch rumour {
@@ -23,11 +23,10 @@ struct Introduction {
             && credentials.count { $0.admission != nil } <= GossipMessage.admissionsShownMax
     }
 
-    /// The sponsors and token issuers in the sender's chain that were evicted or have rotated their
-    /// key.
+    /// The sponsors and token issuers in the sender's admission chain that were evicted or have
+    /// rotated their key.
     ///
-    /// Such a change voids the admissions that it does not list, which may be why the sender is not
-    /// a member.
+    /// Either change can void their admissions, which may be why the sender is not a member.
     func changedSponsors(in ring: KeyRing) -> [NodeID] {
         let sponsors = credentials.compactMap(\.admission).flatMap {
             [$0.admitter, $0.invitation.inviter]

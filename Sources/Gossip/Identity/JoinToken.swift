@@ -2,8 +2,8 @@ package import Model
 
 /// An expiring invitation: whoever holds it may join the cluster.
 ///
-/// It holds the seed of its own key pair, which is never transmitted. The joiner signs its node key
-/// with that pair, and presents the public key, signed by the issuer.
+/// A token has its own key pair. The joiner never sends the secret half: it signs its node key with
+/// it, and presents the public half, which the issuer has signed.
 package struct JoinToken: Hashable, Sendable {
     /// The public part of a token, which every member can verify.
     package struct Invitation: Hashable, Sendable {

@@ -35,7 +35,7 @@ struct Joiner: Sendable {
     private(set) var attemptCount = 0
     /// When the next seed is asked, or the join is given up.
     private(set) var nextDeadline: Instant
-    /// The last provisional refusal, reported if nothing else comes.
+    /// The last provisional refusal, reported if the join times out.
     private var refusal: JoinRefusal?
 
     /// The most seeds that are asked.
@@ -107,8 +107,8 @@ struct Joiner: Sendable {
         guard genesis.clusterID == token.cluster else { return nil }
         var ring = KeyRing(genesis: genesis, scheme: scheme)
         ring.mutation = context.mutation
-        // A joiner cannot know who the voters were, so it takes key-ring changes only from its
-        // token's issuer, which it already trusts.
+        // A joiner does not know the voters, so it trusts key-ring changes only from its token's
+        // issuer.
         var ringChanges: [KeyRingChangeCertificate] = []
         if envelope.sender == token.invitation.inviter {
             for case .ringChange(let certificate) in memberList
@@ -117,7 +117,8 @@ struct Joiner: Sendable {
             }
         }
         let (admissions, isForged) = ring.add(contentsOf: memberList.compactMap(\.admission))
-        // The last check rejects the holder of a key that was retired before the token was issued.
+        // `isInvitationValid` rejects a sponsor that poses as the issuer with a stolen, retired
+        // key, because that key did not sign the token.
         guard !isForged, ring[envelope.sender] == sponsor, ring[context.id] != nil,
             ring.isInvitationValid(token.invitation)
         else { return nil }

@@ -11,7 +11,7 @@ struct KeyHistory: Sendable {
     /// For each retired key, the nodes that it admitted.
     private var spared: [Set<NodeID>] = []
 
-    /// Applies the rotations, sorted by serial, as long as each is signed by the previous key.
+    /// Applies the rotations in serial order, up to the first that the previous key did not sign.
     init(
         _ first: PublicKey, _ rotations: [RotationStatement], in cluster: ClusterID,
         scheme: any SignatureScheme

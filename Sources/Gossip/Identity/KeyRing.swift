@@ -2,9 +2,8 @@ import Model
 
 /// The keys of all members, each certified by a chain that starts at the bootstrap node.
 ///
-/// Admissions are kept in certification order, so each follows those of its sponsor and token
-/// issuer. An eviction removes the evicted node, and the nodes that it admitted unless they are
-/// listed as spared.
+/// Each admission is stored after those of its sponsor and token issuer. An eviction also removes
+/// the nodes that the evicted node admitted, unless it lists them as spared.
 struct KeyRing: Sendable {
     /// The result of adding an admission.
     enum Verdict: Hashable, Sendable {
@@ -34,7 +33,7 @@ struct KeyRing: Sendable {
     private var signers: [Signers] = []
     /// How many nodes each token has admitted.
     private(set) var uses: [PublicKey: Int] = [:]
-    /// The committed key-ring changes, sorted by mark.
+    /// The committed key-ring changes, in log order.
     private(set) var ringChanges: [KeyRingChangeCertificate] = []
     /// For each evicted node: its eviction, and the nodes it admitted that stay members.
     private var evictions: [NodeID: (ringChange: KeyRingChange, spared: Set<NodeID>)] = [:]
@@ -131,14 +130,15 @@ struct KeyRing: Sendable {
         guard invitation.cluster == cluster, let inviter = keys[invitation.inviter] else {
             return false
         }
-        // Retired keys count too: only the issuer can admit with the token, using its current key.
+        // An invitation signed with a retired key is safe to accept: only the issuer can admit a
+        // node with it, and that takes the issuer's current key.
         return inviter.all.contains { key in
             scheme.verify(invitation.signature[...], of: invitation.statement, by: key)
         }
     }
 
-    /// Indices into key histories: the sponsor's key that signed an admission, and the issuer's key
-    /// that signed the invitation (`nil` if the issuer is the sponsor).
+    /// Which keys signed an admission and its invitation, as indices into the sponsor's and the
+    /// issuer's `KeyHistory`; `inviter` is `nil` if they are one node.
     private struct Signers: Sendable {
         var admitter: Int
         var inviter: Int?
@@ -212,7 +212,7 @@ struct KeyRing: Sendable {
 
     func knows(_ mark: FencingToken) -> Bool { ringChanges.contains { $0.ringChange.mark == mark } }
 
-    /// Applies a change that the lock has committed; the caller must have verified that.
+    /// Applies a change, which the caller must have verified as committed.
     ///
     /// - Returns: The nodes whose admissions it voids, sorted, not counting the evicted ones; `nil`
     ///   if the change was known.
@@ -236,7 +236,7 @@ struct KeyRing: Sendable {
         return drop()
     }
 
-    /// Drops and returns the nodes with void admissions; signatures were verified on arrival.
+    /// Removes and returns the nodes whose admissions are void, without rechecking signatures.
     private mutating func drop() -> [NodeID] {
         let former = keys
         let known = zip(shared, signers)
@@ -253,7 +253,7 @@ struct KeyRing: Sendable {
         return former.nodes.filter { keys[$0] == nil && !isEvicted($0) }
     }
 
-    /// Whether neither the sponsor nor the issuer was evicted, or the node was spared.
+    /// Whether the admission survives any eviction of its sponsor or token issuer.
     private func stands(_ admission: Admission) -> Bool {
         [admission.admitter, admission.invitation.inviter].allSatisfy { node in
             evictions[node].map { $0.spared.contains(admission.nodeKey.id) } ?? true

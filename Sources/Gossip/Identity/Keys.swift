@@ -43,8 +43,8 @@ extension PublicKey: WireCodable {
 
 /// Signing and encryption primitives; injected, so that simulations can use cheap ones.
 ///
-/// It must be a class: a value that holds any other existential is often copied whole to read one
-/// field, and almost everything holds a scheme.
+/// Class-bound for speed: Swift often copies a whole struct to read one field if it holds a
+/// non-class existential, and most structs here hold a scheme.
 package protocol SignatureScheme: AnyObject, Sendable {
     /// The key pair that belongs to a 32-byte seed.
     func keyPair(seed: [UInt8]) -> (publicKey: PublicKey, secret: [UInt8])

@@ -49,7 +49,7 @@ struct Sponsor {
         }
         guard metadata.features >= level else {
             emit(.olderJoinerRefused(name: metadata.name, release: metadata.release))
-            // A node without feature levels can't decode `olderVersion`, and would keep waiting.
+            // Nodes that predate feature levels can't decode `olderVersion`, and would hang.
             return [.refuse(metadata.features == .initial ? .malformed : .olderVersion)]
         }
         guard let admission = identity.admit(request) else { return [.refuse(.badToken)] }
@@ -78,8 +78,8 @@ struct Sponsor {
 
     /// The message that tells the joiner why it is not admitted.
     ///
-    /// It is sealed for the cluster that the joiner asked for, since the joiner accepts no other.
-    /// Any key may receive it: the joiner's may be retired, and a refusal is no secret.
+    /// It is signed for the cluster that the joiner asked for, since the joiner accepts no other.
+    /// The receiver's key is not checked: it may be retired, and a refusal is no secret.
     func refusal(_ reason: JoinRefusal, identity: Identity) -> Outgoing {
         .toAnyKey(
             .joinRefused(key: identity.key.publicKey, number: request.number, reason),
@@ -88,8 +88,8 @@ struct Sponsor {
 
     /// Answers a joiner that is admitted already.
     ///
-    /// A joiner accepts key rotations only from its token's issuer, whose reply it may have missed. This
-    /// node's reply can then look forged to it, so the issuer is asked to reply, too.
+    /// The request is also forwarded to the token's issuer. A joiner accepts key rotations only
+    /// from the issuer, and without them this node's reply may look forged.
     private func readmit(_ identity: Identity) -> [Action] {
         guard identity.ring?.ringChanges.isEmpty == false,
             request.invitation.inviter != identity.id,
@@ -118,7 +118,7 @@ struct Sponsor {
                 return [.refuse(refusal)]
             }
         } else if !context.mutation.isOn(.admitsByAnyToken) {
-            // The provisional refusal tells the joiner whose reply it is waiting for.
+            // Meanwhile, a provisional refusal tells the joiner that the issuer was asked.
             return forward(then: .refuse(.inviterAsked))
         }
         guard identity.mayAdmit(at: context.now) else { return [.refuse(.inviterAsked)] }

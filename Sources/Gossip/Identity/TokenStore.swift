@@ -2,9 +2,9 @@ import Model
 
 /// The join tokens that this node has issued and that may still be valid.
 ///
-/// Only the issuer admits nodes by a token. So uses are counted in one place, a revocation there holds
-/// everywhere, and a token that is not stored here admits nobody. A token's uses are its admissions in the
-/// key ring, which every member stores: they survive the loss of this node's disk.
+/// Only a token's issuer admits nodes with it, so this store alone enforces use limits and
+/// revocation, and an unknown token admits nobody. Uses are counted from the admissions in the key
+/// ring, which every member stores, so the count survives the loss of this disk.
 struct TokenStore: Sendable {
     private var records: [PublicKey: TokenRecord] = [:]
     private var issuedCount: UInt64 = 0

@@ -4,7 +4,7 @@ import Model
 extension Membership {
     // MARK: Instances of peers
 
-    /// Whether a packet is from its sender's accepted instance; other packets are handled here.
+    /// Whether a packet is from its sender's accepted instance; if not, this handles it.
     mutating func verifyInstance(of packet: AuthenticPacket, emit: (GossipEffect) -> Void) -> Bool {
         if let actions = arbiter.originalAnswered(packet, sessions: sessions, at: context.now) {
             perform(actions, emit: emit)
@@ -44,7 +44,8 @@ extension Membership {
         switch packet.message {
         case .ack(let number, _, _, _)
         where packet.channel == .datagram && detector.awaitsAck(number, from: packet.sender):
-            // An ack of a probe proves freshness like a challenge. Earlier packets may be replays.
+            // The ack echoes a probe's fresh nonce, so it proves that the instance runs. Its
+            // earlier packets may be replays, so they are rejected.
             return arbitrate(packet, packet.proof(above: .max, at: context.now), emit: emit)
         case .ping(let number, fingerprint, [], piggyback)
         where disseminator.isEmpty && sessions.recordGreeting(packet, table: table):
@@ -55,8 +56,8 @@ extension Membership {
                 number: number, memberList: fingerprint, [], piggyback: piggyback)
             send(ack, to: packet.sender, via: .datagram, emit: emit)
         case .challengeAnswer:
-            // The answer is too late. An immediate new challenge would be late too, and add to the
-            // backlog. The sender's next packet is challenged instead.
+            // This answer is to an expired challenge. Challenging again now would add to the
+            // backlog, so wait for the sender's next packet.
             emit(.dropped(reason: "unproven boot"))
         default:
             let (challenge, isHeld) = sessions.hold(

@@ -7,7 +7,7 @@ extension Membership {
 
     // MARK: Key-ring changes
 
-    /// Signs and applies a change that is in this node's own log.
+    /// Signs and applies a key-ring change from this node's copy of the lock's log.
     mutating func committed(_ ringChange: KeyRingChange, emit: (GossipEffect) -> Void) {
         guard identity.ring?.knows(ringChange.mark) == false,
             let certificate = identity.certify(ringChange)
@@ -34,7 +34,7 @@ extension Membership {
             duplicates.forgetRefusal(by: node)
             table.evict(node, at: now, emit: emit)
         }
-        // A node announces its own new key widely, by stream, while it still signs with the old one.
+        // Announce this node's own rotation widely and by stream, before switching keys.
         let isOwn = ringChange.rotatedNode == id
         let count = isOwn ? LocalMember.directRecipientsMax : Membership.changeFanout
         let channel: Channel = isOwn ? .stream : .datagram

@@ -9,7 +9,7 @@ extension Membership {
         guard memberList != fingerprint else { return antiEntropy.memberListsAgreed() }
         let sender = packet.sender
         if table.state(of: sender) == nil, packet.channel == .datagram {
-            // The sender's admission arrived without its alive message.
+            // The sender is admitted but not in the table, so ask it for its alive message.
             lookUp(sender, asking: sender, source: packet.source, emit: emit)
         }
         guard !detector.isCongested(at: context.now) else { return }
@@ -47,12 +47,12 @@ extension Membership {
         send(antiEntropy.lookUp(node, asking: member, source: source, at: context.now), emit: emit)
     }
 
-    /// Looks up a sender that cannot be authenticated, since gossip can miss a member.
+    /// Looks up a sender that cannot be authenticated, in case gossip missed its admission.
     ///
     /// Requests go only to known addresses, so an unknown sender gets no reply.
     mutating func lookUpSender(_ node: NodeID, emit: (GossipEffect) -> Void) {
         guard antiEntropy.admitsSenderLookup(at: context.now) else { return }
-        // Ask the sender too: it can prove a rotated key, and may not know this node's.
+        // Ask the sender too, and introduce this node: either key may have been rotated.
         send(.wantAdmission(node), to: node, via: .datagram, emit: emit)
         introduce(to: node, emit: emit)
         guard let member = table.drawOther(using: &context.random) else { return }

@@ -27,7 +27,7 @@ extension Membership {
             notifyRejected(envelope.sender, answering: envelope, emit: emit)
         case .retiredKey(let node):
             emit(.dropped(reason: "retired key"))
-            // The node may have crashed before it learned of its own key rotation.
+            // Tell the sender of its own key rotation, which a crash may have made it miss.
             if node != id, packet.channel == .stream { notifyRejected(node, emit: emit) }
         case .badSignature(let node):
             emit(.dropped(reason: "bad signature"))
@@ -100,7 +100,8 @@ extension Membership {
         case .challenge, .challengeAnswer, .instanceQuestion, .instanceAnswer, .joinReply,
             .joinRefused,
             .joinRequest, .introduction:
-            // These are handled earlier, are late join replies, or are for unauthenticated peers.
+            // These kinds were handled before this point, are late join replies, or belong to
+            // unauthenticated peers.
             emit(.dropped(reason: "out of place"))
         }
     }

@@ -32,7 +32,7 @@ extension Membership {
         perform(duplicates.recheck(table: table), emit: emit)
         guard let probe = detector.probeNext(table: table, context: &context) else { return }
         ping(probe, via: .datagram, emit: emit)
-        // A damaged disk may have lost this node's own admission, and no fingerprint shows that.
+        // Fetch this node's own admission if the disk lost it; fingerprints would not show that.
         if identity.key(of: id) == nil, ownEviction == nil {
             lookUp(id, asking: probe.target, emit: emit)
         }
@@ -70,8 +70,8 @@ extension Membership {
 
     private mutating func ping(_ probe: Probe, via channel: Channel, emit: (GossipEffect) -> Void) {
         let node = probe.target
-        // A member that was never in contact, or was down, may not know this node: this node's
-        // sponsor may have stopped before gossiping its admission.
+        // Introduce this node to a member that was down or never in contact: gossip of this node's
+        // admission may not have reached it.
         if channel == .stream, sessions[node]?.boot == nil || table.state(of: node) != .alive {
             introduce(to: node, withAdmissions: true, emit: emit)
         }

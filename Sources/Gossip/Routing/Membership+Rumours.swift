@@ -11,8 +11,8 @@ extension Membership {
 
     /// Merges rumours: key-ring changes, then admissions, then the statements that depend on them.
     ///
-    /// Members forward only what they have verified, so the first forged rumour ends the merge. Its
-    /// sender cannot make this node verify thousands.
+    /// The first forged rumour ends the merge, which bounds wasted signature checks. Honest members
+    /// forward only what they have verified.
     mutating func merge(
         _ rumours: [Rumour], from sender: NodeID?, isMemberList: Bool = false,
         emit: (GossipEffect) -> Void
@@ -57,7 +57,7 @@ extension Membership {
         }
     }
 
-    /// Merges an alive message; like the next two overloads, returns `false` if it is forged.
+    /// Merges an alive message; returns `false` if it is forged.
     private mutating func merge(
         _ alive: AliveStatement, leave: LeaveStatement?, from sender: NodeID?,
         emit: (GossipEffect) -> Void
@@ -141,7 +141,7 @@ extension Membership {
         case .refute(let incarnation):
             detector.wasSuspected()
             announce(above: incarnation, emit: emit)
-            // Suspicion timers are running everywhere, so also send the refutation directly.
+            // Other members' suspicion timers are running, so also send the refutation directly.
             if !detector.isCongested(at: context.now), local.admitsDirectRefutation(at: context.now)
             {
                 tellDirectly(.alive(local.alive), emit: emit)

@@ -10,7 +10,7 @@ struct AntiEntropy: Sendable {
     private var divergedSince: Instant?
     /// How many exchanges the current divergence has triggered.
     private var repairCount = 0
-    /// How many periodic exchanges in a row were skipped; the first one after a start never is.
+    /// Consecutive skipped exchanges; starts at the maximum, so that the first exchange runs.
     private var skippedCount = GossipConfiguration.exchangesSparedMax
     /// Rate-limits lookups of nodes that a member mentioned without their admission.
     private var lookupLimit: RateLimit
@@ -35,7 +35,7 @@ struct AntiEntropy: Sendable {
         if table.count > 0 { nextDeadline = now }
     }
 
-    /// Counts the sponsor's member list as an exchange; fingerprints reveal any gaps.
+    /// Postpones the first exchange, since a joiner has just got its sponsor's member list.
     mutating func didJoin(context: NodeContext) {
         nextDeadline = context.now + context.configuration.exchangeInterval
         skippedCount = 0
@@ -47,7 +47,7 @@ struct AntiEntropy: Sendable {
         nextDeadline = context.now + context.random.duration(upTo: interval)
     }
 
-    /// Moves an overdue exchange to `now`, so that the startup check is not taken for a stall.
+    /// Moves an overdue exchange to `now`, so that the wait at startup does not count as a stall.
     mutating func resume(at now: Instant) { nextDeadline = max(nextDeadline, now) }
 
     // MARK: Whole member lists
@@ -75,9 +75,9 @@ struct AntiEntropy: Sendable {
 
     /// Notes a differing fingerprint; returns whether to exchange member lists with its sender.
     ///
-    /// If all fingerprints differ for a probe interval, this node has missed something. Rumours
-    /// that are still spreading delay the exchange, but not forever. Under churn no exchange ends
-    /// the difference, so each one doubles the wait.
+    /// An exchange is due once all fingerprints have differed for a probe interval, or four while
+    /// rumours are spreading. Each exchange doubles that wait, since under churn the lists never
+    /// agree.
     mutating func memberListsDiffered(
         from sender: NodeID, isGossiping: Bool, table: MemberTable, context: NodeContext
     ) -> Bool {
@@ -104,7 +104,7 @@ struct AntiEntropy: Sendable {
         return .toMember(.wantAdmission(node), member, via: .datagram, source: source)
     }
 
-    /// Whether an unknown sender may be looked up; a flood of them causes few lookups.
+    /// Rate-limits lookups of unknown senders; returns whether one is allowed now.
     mutating func admitsSenderLookup(at now: Instant) -> Bool {
         guard now >= nextSenderLookup else { return false }
         nextSenderLookup = now + AntiEntropy.senderLookupInterval

@@ -10,7 +10,7 @@ struct Disseminator: Sendable {
     private var nextGossip: Instant = .distantFuture
     /// When the last gossip packets went out.
     private var lastGossip: Instant = .zero
-    /// The last member to repeat a refuted accusation; the next packet to it has the refutation.
+    /// The last member to send an already refuted accusation; it is sent the refutation next.
     private var uninformed: NodeID?
     /// Another component's payload, piggybacked on probes and acks.
     private(set) var payload: [UInt8] = []
@@ -74,7 +74,7 @@ struct Disseminator: Sendable {
         spread(.alive(alive), context: context)
     }
 
-    /// Dequeues rumours that arrived by stream: the sponsor that sent them spreads them itself.
+    /// Dequeues rumours that arrived by stream, since their sender, a sponsor, gossips them.
     mutating func forget(_ rumours: [Rumour]) { queue.drop(rumours) }
 
     /// Notes a member that has missed this node's refutation.
@@ -92,7 +92,7 @@ struct Disseminator: Sendable {
         nextGossip = now
     }
 
-    /// Moves overdue gossip to `now`, so that the startup check is not taken for a stall.
+    /// Moves overdue gossip to `now`, so that the wait at startup does not count as a stall.
     mutating func resume(at now: Instant) { nextGossip = max(nextGossip, now) }
 
     /// Delays due gossip until `pause` after the last round; probes and acks still carry rumours.
@@ -114,7 +114,7 @@ struct Disseminator: Sendable {
         return (rumours, sizeBytes < Disseminator.newsSizeBytesMax ? payload : [])
     }
 
-    /// What a repeated ping carries: no gossip, because its receiver is probably gone.
+    /// The rumours for a repeated ping: none from the queue, as its receiver is probably gone.
     mutating func loadRepeat(
         for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
         context: NodeContext
@@ -134,7 +134,8 @@ struct Disseminator: Sendable {
             rumours.append(.suspect(accusation))
         }
         if sessions.isOutdated(receiver, in: table), let alive = table[receiver]?.alive {
-            // Lets the receiver override its earlier alive message, or notice a duplicate.
+            // The table's alive message is from another instance of the receiver. Send it, so that
+            // the receiver overrides it or detects a duplicate.
             rumours.append(.alive(alive))
         }
         if uninformed == receiver {
@@ -164,7 +165,7 @@ struct Disseminator: Sendable {
         if queue.isEmpty || targets.isEmpty {
             nextGossip = .distantFuture
         } else if queue.untoldCount > 0 || queue.count > Disseminator.backlogCount {
-            // A backlog, as when many nodes join at once, is sent at the faster rate, too.
+            // Use the faster rate for unsent rumours, and for a backlog, as in a mass join.
             nextGossip = context.now + Disseminator.eagerInterval(context)
         } else {
             nextGossip = context.now + context.configuration.rumourInterval
@@ -193,7 +194,7 @@ struct Disseminator: Sendable {
         let targets = table.drawOthers(
             fanout, using: &context.random, skippedMax: GossipConfiguration.recentJoinersMax
         ) { joiners.hasSponsor($0, at: now) }
-        // All members get these rumours from a sponsor, so there is nothing to gossip.
+        // No targets means that sponsors send these rumours to every peer, so drop the queue.
         if targets.isEmpty { queue = RumourQueue() }
         return targets
     }
@@ -203,7 +204,7 @@ struct Disseminator: Sendable {
         context.configuration.rumourInterval / 8
     }
 
-    /// The time until which a sponsor keeps a node that joins now up to date.
+    /// When a sponsor stops forwarding rumours to a node that joins now.
     private static func sponsorshipEnd(_ context: NodeContext) -> Instant {
         context.now + context.configuration.rumourInterval * 20
     }

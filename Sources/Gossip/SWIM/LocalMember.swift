@@ -131,8 +131,8 @@ struct LocalMember: Sendable {
         guard other.boot != alive.boot else {
             return .override(other.incarnation, duplicateAt: nil)
         }
-        // The message is from an earlier process whose rows are lost, or from a running duplicate.
-        // The limit bounds how fast two such processes override each other.
+        // The signer is an earlier process whose rows were lost, or a running duplicate. Rate-limit
+        // overrides, since a duplicate would override this node in turn.
         guard admitsRefutation(at: now, emit: emit) else { return .ignore }
         return .override(other.incarnation, duplicateAt: other.address)
     }
@@ -145,8 +145,8 @@ struct LocalMember: Sendable {
 
     /// Checks an accusation against this node.
     ///
-    /// Only one for the current incarnation counts, so that no other node can drive the incarnation
-    /// up to its maximum.
+    /// It counts only if it names the current incarnation, so that no peer can force the
+    /// incarnation to its maximum.
     mutating func check(
         _ accusation: SuspectStatement, identity: Identity, context: NodeContext,
         emit: (GossipEffect) -> Void

@@ -11,7 +11,7 @@ struct Member: Sendable {
     var leave: LeaveStatement?
     /// Why the member is suspect or dead.
     var accusations = Accusations()
-    /// The timer since the first accusation; one peer's accusation alone leaves the member alive.
+    /// The timer since the first accusation; it can run while `state` is still alive.
     var suspicion: Suspicion?
 
     var aliveMessageLimit: RateLimit?
@@ -39,7 +39,7 @@ struct Member: Sendable {
 
     /// The accusation to pass on as evidence of the member's death, preferably `node`'s own.
     ///
-    /// An unconfirmed death is not passed on: more likely this node was cut off.
+    /// `nil` with only one accuser: then this node was more likely cut off itself.
     func evidenceOfDeath(for node: NodeID) -> SuspectStatement? {
         guard state == .dead, accusations.count > 1 else { return nil }
         return accusations[node] ?? accusations.statements.first
@@ -47,8 +47,8 @@ struct Member: Sendable {
 
     /// The accusation to send the member so that it refutes (Lifeguard §IV.C, buddy system).
     ///
-    /// A refutation is gossiped to every node and written to every disk. While only a few nodes
-    /// suspect the member, its acks are enough.
+    /// `nil` while only a few nodes suspect the member. Its acks satisfy those nodes, whereas a
+    /// refutation is gossiped to every node and written to every disk.
     func accusationToRefute(for node: NodeID) -> SuspectStatement? {
         guard suspicion?.needsRefutation == true else { return evidenceOfDeath(for: node) }
         return accusations[node] ?? accusations.statements.first

@@ -33,7 +33,7 @@ enum MemberListPages {
         return split(memberList)
     }
 
-    /// All that a peer needs to authenticate and reach one node.
+    /// The rumours that a peer needs to authenticate and reach one node.
     static func entry(of node: NodeID, table: MemberTable, identity: Identity) -> [Rumour] {
         guard let ring = identity.ring else { return [] }
         var rumours = ring.certificates(about: node).map(Rumour.ringChange)

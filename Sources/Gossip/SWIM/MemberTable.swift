@@ -75,11 +75,10 @@ struct MemberTable: Sendable {
 
     // MARK: Random members
 
-    /// Draws up to `count` other members that are alive or suspect; `isSkipped` excludes at most
-    /// `skippedMax`.
+    /// Draws up to `count` other members that are alive or suspect, and not `isSkipped`.
     ///
-    /// It looks at all members only when there are few, or most draws would miss. So in a large cluster the
-    /// cost does not grow with its size.
+    /// `isSkipped` may hold for at most `skippedMax` members. In a large cluster it samples instead
+    /// of scanning, unless most samples would miss.
     func drawOthers(
         _ count: Int, using random: inout SeededGenerator, skippedMax: Int = 0,
         isSkipped: (NodeID) -> Bool = { _ in false }
@@ -127,7 +126,7 @@ struct MemberTable: Sendable {
         emit(.memberChanged(moved.info, previous: member.state))
     }
 
-    /// Changes bookkeeping of a member that neither `revision` nor `fingerprint` depends on.
+    /// Changes a member's fields that affect neither `revision` nor `fingerprint`.
     mutating func annotate(_ node: NodeID, _ change: (inout Member) -> Void) {
         guard var member = self[node] else { return }
         change(&member)

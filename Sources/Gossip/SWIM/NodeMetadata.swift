@@ -34,10 +34,10 @@ package struct NodeMetadata: Hashable, Sendable {
     /// Whether peers can decode this; a node with oversized metadata would be invisible.
     package var isWithinBounds: Bool { (try? NodeMetadata(decoding: encoded)) != nil }
 
-    /// The node's release; 0.2.0 reports 0.1.0, and is recognised by its feature level.
+    /// The node's release: `version`, corrected for 0.2.0, which reports itself as 0.1.0.
     package var release: String { version == "0.1.0" && features >= .schedules ? "0.2.0" : version }
 
-    /// Adds a fault to the report; if space is short, without its subject or not at all.
+    /// Adds a fault to the report; if it does not fit, drops its subject, or else the fault.
     package mutating func add(_ fault: MachineFault) {
         for subject in [fault.subject.cut(toBytes: MachineFault.subjectSizeBytesMax), ""] {
             report?.faults.append(MachineFault(fault.kind, subject))
@@ -98,7 +98,7 @@ extension NodeMetadata: WireCodable {
         writer.blob(fields.bytes)
     }
 
-    /// Reads all fields; newer ones can be skipped, since the signature covers the raw bytes.
+    /// Reads the fields; skipping unknown ones is safe, as the signature covers the raw bytes.
     package init(from reader: inout ByteReader) throws(CodecError) {
         self.init(
             name: "", version: "", capacity: .zero, labels: [], isEligible: false)

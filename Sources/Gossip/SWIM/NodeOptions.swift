@@ -4,7 +4,7 @@ package import Model
 ///
 /// Peers only compare and show them (`Docs/Internals/Decisions/0103`).
 package struct NodeOptions: Hashable, Sendable {
-    /// An option, without its dashes; its position is its wire tag, so a new one goes last.
+    /// An option's name without dashes; add new ones last, since the position is the wire tag.
     package enum Name: String, CaseIterable, Sendable {
         case retain
         case defaultNetwork = "default-network"
@@ -31,7 +31,7 @@ package struct NodeOptions: Hashable, Sendable {
     /// Makes the options of a daemon that has every default.
     package init() {}
 
-    /// An option's value, or `nil` for its default; a fingerprint replaces the end of a long one.
+    /// An option's value, or `nil` for its default; a long value is cut, and ends in a hash.
     package subscript(name: Name) -> String? {
         get { values[name] }
         set { values[name] = newValue.map(Self.shortened) }

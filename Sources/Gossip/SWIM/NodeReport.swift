@@ -2,7 +2,7 @@ package import Model
 
 /// A node's report to its peers of which tasks it can run, and of its problems.
 ///
-/// Membership only carries it. The bit fields have a fixed size, so a new problem always fits.
+/// Membership does not read it. The bit fields have a fixed size, so a new problem always fits.
 package struct NodeReport: Hashable, Sendable {
     /// One bit for each thing that the node can do for a task.
     package var abilities: UInt8

@@ -2,15 +2,14 @@ import Model
 
 /// Tracks recent joiners, and the rumours to forward to those that this node sponsored.
 ///
-/// A joiner gets its sponsor's member list, but few members know the joiner yet. So the sponsor
-/// forwards later rumours over their stream, and other members skip the joiner in gossip. A mass
-/// join then costs a few frames per joiner instead of an epidemic about each.
+/// Few members know a new joiner yet. So its sponsor forwards rumours to it by stream, and other
+/// members skip it in gossip. A mass join then costs only a few frames per joiner.
 struct RecentJoiners: Sendable {
     /// When each joiner stops counting as recent.
     private var ends: [NodeID: Instant] = [:]
     /// The latest time in `ends`.
     private var lastEnd: Instant = .zero
-    /// Until this time there are too many joiners for sponsors, so all members gossip to them.
+    /// Until this time joiners exceed `recentJoinersMax`, so they get normal gossip.
     private var crowdedUntil: Instant = .zero
     /// For each joiner sponsored here, how many entries of `news` it already has.
     private var sponsored: [NodeID: Int] = [:]
@@ -47,7 +46,8 @@ struct RecentJoiners: Sendable {
 
     /// Buffers a rumour for sponsored joiners; if the buffer is full, they get it from others.
     ///
-    /// Each rumour delays the send a little, to batch it, up to the limit that the first one set.
+    /// For batching, each rumour postpones the send to `instant`, but not past the first rumour's
+    /// `end`.
     mutating func keep(_ rumour: Rumour, tellAt instant: Instant, atLatest end: Instant) {
         guard !sponsored.isEmpty, news.count < GossipConfiguration.newsForJoinersMax else { return }
         news.append(rumour)

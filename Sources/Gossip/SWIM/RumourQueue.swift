@@ -43,7 +43,7 @@ struct RumourQueue: Sendable {
     mutating func insert(together rumours: [Rumour]) {
         guard let topic = rumours.first?.topic else { return }
         remove(topic)
-        // A member's newer statement refutes the accusations that wait here.
+        // The member's new alive or leave message voids the queued accusations against it.
         if case .state(let node) = topic { remove(.suspicion(node)) }
         if waiting.count >= GossipConfiguration.rumoursMax { dropMostTold() }
         lastSequence += 1
@@ -94,7 +94,7 @@ struct RumourQueue: Sendable {
         return taken
     }
 
-    /// The queued admission to send along with a rumour about that member's state.
+    /// The queued admission of the member that a rumour is about, to send along with it.
     ///
     /// Without it, every receiver that lacks the admission would request it.
     private func untold(admissionOf topic: Rumour.Topic, besides taken: [Rumour]) -> Waiting? {

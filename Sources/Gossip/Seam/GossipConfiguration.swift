@@ -2,16 +2,17 @@ package import Model
 
 /// The time-outs and bounds of membership.
 ///
-/// All nodes of a cluster should use one profile: a node that waits less than others need to
-/// answer suspects them without cause.
+/// All nodes of a cluster should use one profile: a node with shorter timeouts suspects the others
+/// without cause.
 package struct GossipConfiguration: Hashable, Sendable {
     /// How often a node probes one other member; 50 ms…30 s.
     ///
     /// It sets load and detection time: about two packets per interval and node, and a first
     /// suspicion after 1.6 intervals on average (SWIM §3.1), plus one for the probe itself.
     package var probeInterval: Duration
-    /// How long a probe waits for a reply before indirect probes start; a few round trips, and at
-    /// most half of `probeInterval`, to leave them time.
+    /// How long a probe waits for a reply before indirect probes start.
+    ///
+    /// Allow a few round trips, but leave indirect probes half of `probeInterval`.
     package var probeTimeout: Duration
     /// How often queued rumours are sent, besides those piggybacked on probes; 10 ms up to
     /// `probeInterval`.
@@ -27,20 +28,20 @@ package struct GossipConfiguration: Hashable, Sendable {
     ///
     /// This determines how long a healed partition takes to merge.
     package var reconnectInterval: Duration
-    /// How long a joiner waits for a seed before it asks the next one; several round trips, and
-    /// the time of a TCP connection.
+    /// How long a joiner waits for each seed; allow for a TCP connect and several round trips.
     package var joinTimeout: Duration
     /// How long a node's known process instance has to reply before one at another address replaces
-    /// it; several round trips, but short, since it delays a node that has moved.
+    /// it.
     ///
-    /// A node that restarts at a new address waits this long for its previous instance.
+    /// Allow several round trips, but no more: a node that restarts at a new address waits this
+    /// long.
     package var instanceTimeout: Duration
     /// How long a leaving node keeps replying, so that its leave message spreads; a few times
     /// `rumourInterval`.
     package var leaveLinger: Duration
 
-    /// A suspicion lasts at least this many probe intervals, times log₁₀ of the cluster's size;
-    /// 2…8, α of Lifeguard §IV.B.
+    /// The minimum suspicion time in probe intervals, before scaling by log₁₀(cluster size); 2…8, α
+    /// of Lifeguard §IV.B.
     ///
     /// Lower values detect failures sooner; higher ones tolerate slow nodes. With 20 nodes (profile
     /// `lan`), the default tolerates 5 s of silence, including 1 s for the probe to fail, and
@@ -50,7 +51,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     package var suspicionStretch = 6.0
     /// How many direct pings an unanswered probe sends, evenly spaced; 1…10.
     ///
-    /// At 30 % loss, six make one probe in 250 fail instead of one in nine.
+    /// At 30 % loss, 1 probe in 250 fails with six pings, and 1 in 9 with a single ping.
     package var pingsPerProbe = 6
     /// Each rumour is sent ⌈factor × log₁₀(cluster size)⌉ times (λ of SWIM §4.1).
     package var retransmitFactor = 4.0
@@ -83,7 +84,8 @@ package struct GossipConfiguration: Hashable, Sendable {
     package static let packetsPerSecondMax = 4_000
     /// How many undecryptable datagrams get a signature check per second, over all sources.
     ///
-    /// They are forged, unless one side has rotated its key, which a probe by stream also detects.
+    /// Dropping the rest is safe. Such a datagram is either forged or caused by a key rotation, and
+    /// a probe by stream detects a rotation too.
     package static let undecryptablePerSecondMax = 256
     /// How many source addresses get their own rate limit; the rest share one.
     package static let sourcesMax = 4_096
@@ -105,7 +107,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// The most bytes of a member list in one frame.
     static let memberListPageSizeBytesMax = 1 << 20
 
-    /// A known bug that is put back on purpose, for tests that must notice.
+    /// A known bug to switch on, to check that the tests catch it.
     package var mutation: GossipMutation?
 
     /// Creates the timeouts for a kind of network.

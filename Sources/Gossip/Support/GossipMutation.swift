@@ -1,13 +1,13 @@
 import Model
 
-/// Known bugs of other implementations of membership, to be put back by tests: each must be caught.
+/// Known membership bugs that tests switch on, to check that each is caught.
 package enum GossipMutation: String, MutationSwitch {
     /// A member once seen dead stays dead despite its messages, so after a mass restart live nodes
     /// appear dead (memberlist#311).
     case leavesDeadForGood
     /// Receiving a stale alive message again revives a dead member (memberlist#312).
     case revivesByOldView
-    /// A member that left is treated as dead, so it is never released (memberlist#253).
+    /// A member that left is marked dead, so it is retried forever (memberlist#253).
     case takesLeftForDead
     /// Payloads are not sent while any rumour is queued (memberlist#299).
     case starvesPayloads

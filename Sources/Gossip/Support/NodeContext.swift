@@ -1,7 +1,6 @@
 import Model
 
-/// What every component of `Membership` may use: who this node is, its settings, its clocks and its
-/// random generator.
+/// What all components of `Membership` share: node ID, settings, clocks and random generator.
 ///
 /// A component takes it `inout` only when it draws random numbers.
 struct NodeContext: Sendable {

@@ -2,9 +2,9 @@ import Model
 
 /// A map from node ID to value, sorted by ID, whose copies share unchanged storage.
 ///
-/// IDs are hashes, so a large map is sharded evenly by their first byte. A change copies only one
-/// shard, which lets thousands of nodes that know each other fit into one simulation. IDs crafted
-/// to collide cost linear time, bounded by `KeyRing.membersMax`.
+/// A large map is sharded by the IDs' first byte, which is uniform since IDs are hashes. A change
+/// copies only one shard, so a simulation can hold thousands of nodes' maps. IDs crafted to collide
+/// cost linear time, bounded by `KeyRing.membersMax`.
 struct NodeMap<Value: Sendable>: Sendable {
     private struct Entry: Sendable {
         var node: NodeID

@@ -1,9 +1,9 @@
 import Model
 
-/// Remembers this node's packet counter of a moment ago.
+/// Remembers what this node's packet counter was a moment ago.
 ///
-/// A challenge reply includes that counter, so that the challenger can accept packets sent just now
-/// and reject older ones that an eavesdropper replays.
+/// A challenge reply includes that value, so that the challenger can accept recent packets and
+/// reject replays of older ones.
 struct CounterMarks: Hashable, Sendable {
     private var older: UInt64 = 0
     private var newer: UInt64 = 0

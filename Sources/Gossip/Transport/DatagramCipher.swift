@@ -2,12 +2,12 @@ import Model
 
 /// Encrypts datagrams between members (AEAD); streams have TLS instead.
 ///
-/// Each pair of members derives a shared key from their node keys alone. The nonce is sender, boot ID and
-/// counter, which never repeat.
+/// Each pair of members derives a shared key from their node keys alone. The nonce is sender, boot
+/// ID and counter, which never repeat.
 ///
-/// Only the signature around the ciphertext proves the sender: a thief of a node's key could encrypt for
-/// that node in any member's name. There is no forward secrecy: the thief can also decrypt recordings of
-/// that node's earlier datagrams.
+/// Encryption does not prove the sender; the envelope's signature does. With a node's stolen key, a
+/// thief can encrypt to that node as any member, and decrypt its recorded datagrams (no forward
+/// secrecy).
 ///
 /// Source: RFC 7748 (X25519); draft-irtf-cfrg-xchacha-03 (XChaCha20-Poly1305).
 struct DatagramCipher: Sendable {

@@ -23,7 +23,7 @@ struct AuthenticPacket {
 
     /// Makes a proof from this packet that its process instance is running.
     ///
-    /// Counters up to `floor`, but below this packet's, are rejected as replays.
+    /// Earlier packets with counters up to `floor` are then rejected as replays.
     func proof(above floor: UInt64, at now: Instant) -> PeerSession.Proof {
         PeerSession.Proof(
             at: now, floor: min(floor, counter - 1), counter: counter, source: source,
@@ -35,11 +35,11 @@ struct AuthenticPacket {
 enum Outgoing {
     /// To a member at its known address; by stream if the message does not fit a datagram.
     ///
-    /// For a reply, `source` is the request's source address. Nothing is sent to an evicted member,
-    /// nor while this node is stopped or checks for a duplicate at startup.
+    /// For a reply, `source` is the request's source address. Nothing is sent if the member is
+    /// evicted, or while `Membership.isSilent`.
     case toMember(GossipMessage, NodeID, via: Channel, source: PeerAddress? = nil)
     /// To the holder of a member's key at this address.
     case toAddress(GossipMessage, NodeID, at: PeerAddress, via: Channel)
-    /// By stream to whatever key answers at this address, signed for this receiver and cluster.
+    /// By stream to this address, whatever the peer's key; signed for this receiver and cluster.
     case toAnyKey(GossipMessage, NodeID, at: PeerAddress, cluster: ClusterID)
 }

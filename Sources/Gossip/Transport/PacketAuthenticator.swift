@@ -63,7 +63,7 @@ struct PacketAuthenticator: Sendable {
         return isAdmitted
     }
 
-    /// Finds out who has sent a packet to this member of `cluster`.
+    /// Authenticates the sender of a packet, and decodes its message.
     mutating func authenticate(
         _ packet: Packet, in cluster: ClusterID, sessions: inout PeerSessions,
         sealer: inout PacketSealer, identity: Identity, context: NodeContext
@@ -85,7 +85,7 @@ struct PacketAuthenticator: Sendable {
             return .drop("own packet")
         }
         guard sessions.isFresh(envelope, via: channel, at: now) else { return .drop("replay") }
-        // Decryption costs far less than a signature check, and only a member can pass it.
+        // Decrypt first: that is far cheaper than a signature check, and fails for non-members.
         let payload = sealer.plaintext(of: envelope, via: channel, from: key, to: identity.key)
         guard payload != nil || undecryptableLimit.admits(at: now) else {
             return .drop("wrong veil")
@@ -136,8 +136,7 @@ struct PacketAuthenticator: Sendable {
         return unauthenticatedLimit.admits(at: now) ? .foreignJoinRequest(request) : .drop("busy")
     }
 
-    /// Drops an evicted node's packet unread, except a join request, whose answer tells the
-    /// operator why the join fails.
+    /// Drops an evicted node's packet, except a join request, so that the refusal can say why.
     private mutating func evicted(
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
@@ -151,7 +150,7 @@ struct PacketAuthenticator: Sendable {
     private mutating func wronglySigned(
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
-        // A member that joins again addresses its request to no receiver, as any joiner does.
+        // This may be a member's repeated join request, which is signed for no receiver.
         if packet.channel == .stream, GossipMessage.claimedKey(in: envelope.payload) != nil {
             return unauthenticated(packet, envelope, identity: identity, at: now)
         }
@@ -182,7 +181,7 @@ struct PacketAuthenticator: Sendable {
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
         guard unauthenticatedLimit.admits(at: now) else { return .drop("busy") }
-        // A member that contacts a seed does not know who listens there, and names no receiver.
+        // Also accept a signature for no receiver: a member does not know its seed's ID.
         guard let key = GossipMessage.claimedKey(in: envelope.payload),
             [identity.id, NodeID.none].contains(where: {
                 Envelope.isGenuine(

@@ -1,6 +1,6 @@
 import Model
 
-/// Numbers, encrypts and signs outgoing packets; it also decrypts, since both directions share their keys.
+/// Numbers, encrypts and signs outgoing packets, and decrypts incoming ones with the same keys.
 struct PacketSealer: Sendable {
     /// The counter of the last packet sent; never reused.
     private var counter: UInt64 = 0

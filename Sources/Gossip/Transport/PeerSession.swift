@@ -3,17 +3,16 @@ import Model
 /// The process instances (boot IDs) of one peer: the accepted one with its replay windows, former
 /// ones, and unproven ones.
 ///
-/// A new instance must answer a challenge before its packets count. It replaces a known instance
-/// only if that has left its address or is silent. A replaced instance that answers a challenge is
-/// reinstated, because it was there first.
+/// A new instance must answer a challenge before its packets count. It replaces the known instance
+/// only if it has the same address, or the known instance is silent. A replaced instance that
+/// answers a challenge is reinstated, because it was there first.
 struct PeerSession: Sendable {
     /// A boot ID that has not yet shown that it is alive.
     struct Pending: Sendable {
         var boot: BootID
         /// When the instance was last challenged, on any channel.
         var asked: Instant
-        /// The last challenge time per channel: a stream reaches only the known address, a datagram
-        /// the packet's source.
+        /// The last challenge time per channel, since the two may reach different addresses.
         var askedVia: [Channel: Instant] = [:]
         /// The instance's authentic packets, held until it answers a challenge.
         var held: [Packet] = []
@@ -44,7 +43,7 @@ struct PeerSession: Sendable {
     private var streams = ReplayWindow()
     /// When the last packet arrived directly from the peer.
     var lastHeard: Instant?
-    /// When `boot` was accepted; only later challenges can prove that another instance runs.
+    /// When `boot` was accepted; answers to earlier challenges no longer count.
     var settledAt: Instant = .zero
     /// The source address of the datagram that proved `boot`, if it was a datagram.
     var source: PeerAddress?
@@ -64,8 +63,10 @@ struct PeerSession: Sendable {
     static let formerPerSecondMax = 16
     /// How many times per second one member is sent the member list, which may be large.
     static let memberListsPerSecondMax = 4
-    /// How many admission lookups of one member are answered per second; more than any member sends
-    /// (`GossipConfiguration.questionsPerSecondMax`, plus as many about unknown senders).
+    /// How many admission lookups per second are answered for one member.
+    ///
+    /// An honest member stays below it: it sends at most
+    /// `GossipConfiguration.questionsPerSecondMax`, plus as many about unknown senders.
     static let questionsPerSecondMax = 64
     /// The most unproven boot IDs tracked; the least recently challenged is dropped first.
     static let pendingMax = 4
@@ -78,8 +79,8 @@ struct PeerSession: Sendable {
 
     /// Whether a packet is worth verifying: not a replay, and not from a former instance.
     ///
-    /// A few datagrams of former instances pass anyway, without changing state: a former instance
-    /// that still runs has been duplicated and should be notified.
+    /// A few datagrams of former instances pass anyway, without changing state, to detect an
+    /// instance that still runs beside its duplicate.
     mutating func admits(
         _ boot: BootID, _ counter: UInt64, via channel: Channel, at now: Instant
     ) -> Bool {

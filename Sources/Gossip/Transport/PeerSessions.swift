@@ -1,9 +1,9 @@
 import Model
 
-/// Replay protection: tracks which process instance of each peer is running, and which packets it has sent.
+/// Replay protection: tracks each peer's running process instance and the packets that it has sent.
 ///
-/// A boot ID that is new here must answer a challenge first. So a packet recorded from an earlier instance,
-/// or before this node started, has no effect. No clocks of two nodes are compared.
+/// An unknown boot ID must answer a challenge first. So replaying a packet from an earlier
+/// instance, or from before this node started, has no effect. This needs no synchronized clocks.
 struct PeerSessions: Sendable {
     /// A process instance of a peer.
     struct Instance {
@@ -21,9 +21,8 @@ struct PeerSessions: Sendable {
         case proven(PeerSession.Proof)
         /// A replaced instance has answered a challenge sent after its successor was accepted.
         ///
-        /// It is running and was there first, so it is reinstated. `successor` is the instance that
-        /// it displaces (a duplicate, or an earlier one whose proof came late), if that has another
-        /// address.
+        /// It is reinstated, because it still runs and was there first. `successor` is the instance
+        /// that it displaces, if that runs at another address.
         case revived(PeerSession.Proof, successor: Instance?)
         /// The packet is from a new instance that has not answered a challenge.
         case unproven
@@ -39,7 +38,7 @@ struct PeerSessions: Sendable {
     private static let recentlyHeardMax = 16
     /// The size of a challenge: its kind, its nonce and a boot ID.
     private static let challengeSizeBytes = 17
-    /// A nonce is issued for one such period, and accepted for one more.
+    /// Nonces change once per period, and stay valid for one more.
     private static let noncePeriod: Duration = .seconds(4)
 
     // MARK: Queries
@@ -69,7 +68,7 @@ struct PeerSessions: Sendable {
         return source ?? sessions[node]?.source ?? table.address(of: node)
     }
 
-    /// The instance that a new one would replace: known directly, or else from its alive message.
+    /// The peer's accepted instance, or else the one in its alive message.
     func knownInstance(of node: NodeID, table: MemberTable, context: NodeContext) -> Instance? {
         guard !context.mutation.isOn(.believesNewest), table.state(of: node) != .left else {
             return nil
@@ -96,8 +95,9 @@ struct PeerSessions: Sendable {
     ) -> Verdict {
         let isCurrent = sessions[packet.sender]?.boot == packet.boot
         if case .challenge(let nonce, let boot) = packet.message {
-            // Any instance gets an answer, no larger than the challenge. Otherwise two nodes that
-            // have each accepted a duplicate of the other would wait for each other forever.
+            // Answer even an instance that is not accepted. Otherwise two nodes that have each
+            // accepted the other's duplicate would deadlock. The answer is no larger than the
+            // challenge, so it cannot amplify traffic.
             if isCurrent { sessions[packet.sender]?.take(packet.counter, via: packet.channel) }
             guard boot == context.boot, let address = replyAddress(for: packet, table: table) else {
                 return .ignored(nil)
@@ -117,8 +117,8 @@ struct PeerSessions: Sendable {
         heard(from: packet.sender, at: now)
     }
 
-    /// Records a signed datagram that could not be decrypted, so that a repeat is not answered; returns
-    /// whether to show the sender this node's key.
+    /// Records a signed but undecryptable datagram, so that a replay is ignored; returns whether to
+    /// send its sender an introduction.
     mutating func recordUndecryptable(_ envelope: Envelope, context: NodeContext) -> Bool {
         if sessions[envelope.sender]?.boot == envelope.boot {
             sessions[envelope.sender]?.take(envelope.counter, via: .datagram)
@@ -219,7 +219,7 @@ struct PeerSessions: Sendable {
             .asks(packet.boot, via: packet.channel, at: now)
     }
 
-    /// Challenges a replaced instance, within the rate limit that its packets have.
+    /// Challenges a replaced instance, within the rate limit for such instances.
     mutating func challengeRetired(
         _ boot: BootID, of node: NodeID, at address: PeerAddress, key: NodeKey, context: NodeContext
     ) -> Outgoing? {
@@ -229,8 +229,8 @@ struct PeerSessions: Sendable {
 
     /// Challenges a dead member at one of its earlier addresses.
     ///
-    /// This node may have accepted a duplicate of the member, while the original still runs there
-    /// and has accepted a duplicate of this node.
+    /// The member's original instance may still run there. It would not get in touch if it has
+    /// accepted a duplicate of this node, as this node has accepted one of the member.
     mutating func challengeEarlierAddress(
         of node: NodeID, table: MemberTable, key: NodeKey, context: inout NodeContext
     ) -> Outgoing? {
@@ -244,10 +244,9 @@ struct PeerSessions: Sendable {
 
     /// The nonce of a challenge to an instance.
     ///
-    /// It is derived and not stored, so a flood of replays cannot push out the challenge that the
-    /// running instance is about to answer. It changes whenever another instance is accepted, so an
-    /// answer proves that its sender runs beside that one. It differs by channel, because a
-    /// challenge by stream goes only to the known address.
+    /// It is derived, not stored, so a flood of replays cannot evict a pending challenge. It
+    /// changes whenever an instance is accepted, so an answer proves that its sender still ran
+    /// after that. It differs by channel, because the channels may reach different addresses.
     func nonce(
         for node: NodeID, _ boot: BootID, via channel: Channel, periodsAgo: Int64 = 0, key: NodeKey,
         context: NodeContext

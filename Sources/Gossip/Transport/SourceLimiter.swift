@@ -34,8 +34,7 @@ package struct SourceLimiter: Sendable {
             .admits(at: now)
     }
 
-    /// Forgets sources whose bucket is full; at most once a second, so that a flood of addresses
-    /// costs no more than its packets.
+    /// Forgets sources whose bucket is full; runs at most once a second, to stay cheap in a flood.
     private mutating func sweep(at now: Instant) {
         guard nextSweep <= now else { return }
         nextSweep = now + .seconds(1)

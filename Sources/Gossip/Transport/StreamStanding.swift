@@ -1,6 +1,6 @@
 package import Model
 
-/// The status of a stream's peer, according to the key that it has proven.
+/// The status of a stream's peer, according to the key that it authenticated with.
 package enum StreamStanding: Hashable, Sendable {
     /// A member, under its newest key.
     case member(NodeID)
@@ -35,7 +35,7 @@ package enum StreamStanding: Hashable, Sendable {
         return called == .none || called == node
     }
 
-    /// Whether the peer may send this frame: its sender must be the peer's node, or it must contain
+    /// Whether the peer may send this frame: the frame must name the peer as its sender, or contain
     /// the stream's key, as join requests and introductions do.
     package func maySay(_ frame: [UInt8], under key: NodeID) -> Bool {
         guard Envelope.sender(of: frame) != node else { return true }

@@ -69,7 +69,7 @@ extension GossipMessage: WireCodable {
             var piggyback: [UInt8] = []
             if reader.remaining > 0 {
                 piggyback = Array(try reader.blob(max: GossipMessage.piggybackSizeBytesMax))
-                // An empty piggyback payload must be omitted.
+                // Reject an empty payload: the canonical encoding omits it.
                 guard !piggyback.isEmpty else { throw .notCanonical }
             }
             self =

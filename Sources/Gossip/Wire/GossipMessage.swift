@@ -81,7 +81,7 @@ enum GossipMessage: Sendable {
         case passedOn = 19
         case introduction = 20
 
-        /// Whether this kind may come from an unknown key, which then starts the payload.
+        /// Whether an unknown key may send this kind; such a payload starts with that key.
         var isUnauthenticated: Bool {
             switch self {
             case .joinRequest, .joinReply, .joinRefused, .introduction: true
@@ -98,8 +98,8 @@ enum GossipMessage: Sendable {
     static let piggybackSizeBytesMax = 32
     /// The largest introduction, in bytes; the largest key-ring change fits.
     static let introductionSizeBytesMax = 80 << 10
-    /// The most admissions in an introduction, about 340 bytes each: a node's own, and those of its
-    /// nearest sponsors up the chain.
+    /// The most admissions in an introduction, about 340 bytes each: the node's own, and its
+    /// nearest sponsors'.
     static let admissionsShownMax = 48
     /// The largest forwarded ack, in bytes; it fits a datagram inside an `indirectAck`.
     static let forwardedSizeBytesMax = 512

@@ -4,10 +4,10 @@ import Model
 struct AliveStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64
-    /// The announcing process instance; two at once mean that the node is duplicated.
+    /// The announcing process instance; two live ones mean that the node is duplicated.
     var boot: BootID
     var address: PeerAddress
-    /// The metadata as its subject encoded it, so that the signature holds across versions.
+    /// The metadata's original bytes, so that any version can verify the signature.
     var metadata: [UInt8]
     var signature: [UInt8] = []
 
@@ -27,8 +27,9 @@ struct AliveStatement: Hashable, Sendable {
         writer.blob(metadata)
     }
 
-    /// Whether this statement replaces another about the same member; a total order, so that all
-    /// nodes keep the same one even if a duplicate made the other.
+    /// Whether this statement replaces another about the same member.
+    ///
+    /// The order is total, so all nodes pick the same one even among a duplicate's statements.
     func isNewer(than other: AliveStatement) -> Bool {
         (incarnation, boot) > (other.incarnation, other.boot)
     }
@@ -76,7 +77,7 @@ enum Rumour: Hashable, Sendable {
     case admission(Admission)
     case ringChange(KeyRingChangeCertificate)
 
-    /// What a rumour is about: a newer one takes the place of an older one.
+    /// What a rumour is about; a newer rumour replaces an older one on its topic.
     enum Topic: Hashable, Comparable {
         case admission(NodeID)
         case state(NodeID)

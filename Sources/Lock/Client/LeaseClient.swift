@@ -11,7 +11,7 @@ struct LeaseClient: Sendable {
     /// What the caller must do after an answer.
     enum FollowUp: Sendable {
         case none
-        /// Send the next request: the client has asked for a session again.
+        /// Send the next request, which retries opening the session.
         case sendRequest
         /// Renew the new session, then report the claims that were made on another machine.
         case renew(claimsElsewhere: Int)
@@ -74,9 +74,7 @@ struct LeaseClient: Sendable {
 
     // MARK: Session
 
-    /// Queues the request for a new session.
-    ///
-    /// Returns `false` if halted or one is already requested.
+    /// Queues the request for a new session; `false` if halted or one is already requested.
     mutating func openSession(
         keeping kept: [(TaskID, FencingToken)], using random: inout SeededGenerator
     ) -> Bool {
@@ -171,9 +169,7 @@ struct LeaseClient: Sendable {
 
     // MARK: Renewals
 
-    /// Decides whether to renew.
-    ///
-    /// Call `beginRenewal` next if so.
+    /// Decides whether to renew; if so, call `beginRenewal` next.
     mutating func checkRenewal(at now: Instant) -> RenewalCheck {
         guard let session = usableSession else {
             renewals.pause()
@@ -194,7 +190,7 @@ struct LeaseClient: Sendable {
 
     /// Renews early to learn the current voters from the leader's answer.
     ///
-    /// A member that lies can trigger this at most once per request timeout.
+    /// It happens at most once per request timeout, since a malicious member can trigger it.
     mutating func renewSoon(at now: Instant) {
         guard let leaseStart else { return }
         renewals.expedite(to: max(leaseStart + configuration.requestTimeout, now))
@@ -212,7 +208,7 @@ struct LeaseClient: Sendable {
         guard let current, current.id == id, let sent = renewals.finish(number) else { return }
         leaseLength = min(length, sent.lengthMax)
         renewals.scheduleNext(at: sent.sentAt + renewalInterval)
-        // The holder's lease starts when the renewal was sent; the leader's starts later.
+        // Count from when the renewal was sent, so that the holder's lease ends first.
         let start = configuration.mutation.isOn(.countsFromAnswer) ? now : sent.sentAt
         let extended = LockSession(id: id, leaseUntil: start + trustedLength)
         guard extended.leaseUntil > current.leaseUntil else { return }
@@ -225,9 +221,8 @@ struct LeaseClient: Sendable {
 
     /// Shortens the lease to end within the limit's length from now, and notifies the guard.
     ///
-    /// Returns whether the lease ends earlier than before; renew it then. A session restored from
-    /// disk is not shortened, since another process may hold it too. Nor is any session if the
-    /// length is below this node's own setting.
+    /// Returns whether the end moved; if so, renew. It ignores a length below this node's own
+    /// setting, and a session restored from disk, which another process may hold too.
     mutating func adopt(
         _ limit: LeaseLimit, writes: inout LockWriteQueue, at now: Instant,
         emit: (LockEffect) -> Void
@@ -253,7 +248,7 @@ struct LeaseClient: Sendable {
         if adoption?.limit == limit { adoption?.isGuarded = true }
     }
 
-    /// Returns the lease limit to confirm, once, when the guard and the disk have its deadline.
+    /// Returns the lease limit to confirm to the leader, once guard and disk have its deadline.
     mutating func takeAdoptedLimit(writes: LockWriteQueue) -> LeaseLimit? {
         guard adoption?.isGuarded == true,
             writes.count(ofRow: LockSessionRow.key) == 0
@@ -300,8 +295,8 @@ struct LeaseClient: Sendable {
         opening = nil
         guard !isHalted else { return .none }
         guard case .opened(let kept, let length, let elsewhere) = answer.result else {
-            // The request named the wrong previous session, or its ID was taken (never by chance).
-            // Retry with another ID.
+            // The request named the wrong previous session, or its random ID was taken, which does
+            // not happen by chance. Retry with a new ID.
             if case .succeeds(let last) = answer.result { lastSession = last }
             requestSession(keeping: requested.kept, using: &random)
             return .sendRequest
@@ -312,7 +307,8 @@ struct LeaseClient: Sendable {
         session = new
         store(new, writes: &writes, emit: emit)
         claims = Set(kept)
-        // A new node's first renewal can wait to be batched. A lease that is half over cannot.
+        // Let the leader batch the first renewal, unless claims were kept or half the lease is
+        // gone.
         renewals.restart(
             at: now, isUrgent: !kept.isEmpty || new.leaseUntil - now < trustedLength / 2)
         emit(.sessionOpened(id, kept: kept.map { ($0.task, $0.token) }, leaseUntil: new.leaseUntil))
@@ -344,9 +340,7 @@ struct LeaseClient: Sendable {
         }
     }
 
-    /// Records a claim.
-    ///
-    /// The first one switches the session to the shorter renewal interval.
+    /// Records a claim; the first one shortens the renewal interval.
     private mutating func hold(_ claim: ContainerID, at now: Instant) {
         let isFirst = claims.isEmpty
         claims.insert(claim)
@@ -359,8 +353,10 @@ struct LeaseClient: Sendable {
         emit(.released(claim.task, claim.token))
     }
 
-    /// Stores the session on disk; a stale row normally just ends the lease early, so only
-    /// shortening a lease waits for this write.
+    /// Stores the session on disk.
+    ///
+    /// Only shortening a lease waits for the write: otherwise a stale row just ends the lease
+    /// early.
     private mutating func store(
         _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {
@@ -391,9 +387,7 @@ struct LeaseClient: Sendable {
             : leaseLength / LockConfiguration.renewalsPerLease
     }
 
-    /// How long the leader may batch renewals.
-    ///
-    /// The holder loses that much of its lease.
+    /// How long the leader may delay a renewal to batch it; the delay shortens the usable lease.
     private var batchDelay: Duration {
         claims.isEmpty
             ? configuration.raft.quiescenceInterval

@@ -1,9 +1,9 @@
 package import Model
 
-/// A leader's request that a holder trust its lease for no longer than the current length.
+/// A leader's request that a holder shorten its lease to the cluster's current lease length.
 ///
-/// Leases get shorter when a third voter joins. The leader keeps its earlier, longer promise until the
-/// holder confirms that it, its disk and its guard have the shorter deadline.
+/// Leases get shorter when a third voter joins. The leader honours the longer lease until the
+/// holder confirms that its disk and its guard have the shorter deadline.
 ///
 /// Source: `Docs/Internals/Safety.md`, "Shortening leases".
 package struct LeaseLimit: Hashable, Sendable {

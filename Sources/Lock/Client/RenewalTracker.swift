@@ -24,9 +24,7 @@ struct RenewalTracker: Sendable {
 
     /// When the next renewal is sent; `nil` without a session.
     private(set) var due: Instant?
-    /// The number of the latest renewal.
-    ///
-    /// It keeps rising across sessions.
+    /// The number of the latest renewal, which keeps rising across sessions.
     private(set) var lastNumber: UInt64 = 0
     /// Whether the latest renewal is unanswered.
     private(set) var isAwaited = false
@@ -47,9 +45,7 @@ struct RenewalTracker: Sendable {
         self.isUrgent = isUrgent
     }
 
-    /// Schedules no further renewal.
-    ///
-    /// Answers to earlier ones still count.
+    /// Schedules no further renewal; answers to earlier ones still count.
     mutating func pause() { due = nil }
 
     /// Stops renewing because the session has lapsed.
@@ -77,9 +73,7 @@ struct RenewalTracker: Sendable {
 
     // MARK: Sending
 
-    /// Resets the redirect limit if a renewal is due.
-    ///
-    /// Returns whether the latest one timed out.
+    /// If a renewal is due, resets the redirect count and returns whether the last one timed out.
     mutating func checkTimeout(at now: Instant) -> Bool {
         guard let due, due <= now else { return false }
         redirects = 0
@@ -88,8 +82,8 @@ struct RenewalTracker: Sendable {
 
     /// Records a new renewal.
     ///
-    /// If it stays unanswered, the next one follows as soon as a request would be retried, because
-    /// the leader may have changed. A retry is urgent.
+    /// An unanswered one is retried, unbatched, after the request timeout: the leader may have
+    /// changed.
     mutating func begin(
         to recipient: NodeID?, batchDelay: Duration, timeout: Duration, interval: Duration,
         at now: Instant
@@ -116,9 +110,7 @@ struct RenewalTracker: Sendable {
         return true
     }
 
-    /// Records an answer.
-    ///
-    /// Returns the renewal, or `nil` if it is not outstanding.
+    /// Records an answer; returns its renewal, or `nil` if that is not outstanding.
     mutating func finish(_ number: UInt64) -> Sent? {
         guard let sent = unanswered.removeValue(forKey: number) else { return nil }
         if number == lastNumber {
@@ -128,7 +120,7 @@ struct RenewalTracker: Sendable {
         return sent
     }
 
-    /// Caps the lease that renewals in flight may grant: their answers may predate the shortening.
+    /// Caps the lease length of renewals in flight, so that a late answer cannot undo a shortening.
     mutating func limitUnanswered(to length: Duration) {
         unanswered = unanswered.mapValues {
             Sent(sentAt: $0.sentAt, recipient: $0.recipient, lengthMax: min($0.lengthMax, length))

@@ -44,8 +44,8 @@ struct RequestQueue: Sendable {
 
     /// Queues an operation; returns `false` if the queue is full.
     ///
-    /// Operations that end a claim have reserved capacity. Nothing would resend a dropped one, and
-    /// the lock would keep the claim for as long as the node lives.
+    /// Operations that end a claim have reserved capacity: if one were dropped, the lock would keep
+    /// the claim for as long as the node lives.
     mutating func append(_ operation: LockOperation) -> Bool {
         let reserve = operation.endsClaim ? LockConfiguration.claimsMax : 0
         guard waitingCount < LockConfiguration.queueMax + reserve else { return false }
@@ -111,9 +111,8 @@ struct RequestQueue: Sendable {
 
     /// Matches a reply to the request in flight, and ends that request.
     ///
-    /// An empty reply postpones a key-ring change, so that the operations behind it go first. A late
-    /// copy of the postponed request may still be applied. That is harmless: a key-ring change takes
-    /// effect once, however often it is requested.
+    /// An empty reply postpones a key-ring change, so that the operations behind it go first. If a
+    /// late copy of it is applied anyway, no harm is done: key-ring changes are idempotent.
     ///
     /// - Returns: The answers in order, none if the request was postponed, or `nil` if the reply
     ///   does not match.
@@ -150,9 +149,7 @@ struct RequestQueue: Sendable {
     /// When the request in flight times out.
     var resendDue: Instant? { inFlight?.resendAt }
 
-    /// The nodes that got the request in flight, the latest last.
-    ///
-    /// Only their replies are trusted.
+    /// The nodes that got the request in flight, the latest last; only their replies count.
     var recipients: [NodeID] { inFlight?.recipients ?? [] }
 
     /// How many operations are queued or postponed.

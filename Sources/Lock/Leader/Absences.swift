@@ -1,9 +1,9 @@
 import Model
 
-/// Tracks absent nodes whose claims are kept for them, and since when each has had no lease.
+/// Tracks absent nodes whose claims are kept for them, and how long each has had no lease.
 ///
-/// The leader counts from the expiry of the node's session, or from its own election if that is
-/// later: no node could return while there was no leader. Other members only display its counts.
+/// An absence starts when the node's session expired or, if later, when the leader was elected: no
+/// node can return without a leader. Other members only display the leader's figures.
 struct Absences: Sendable {
     /// An absent node and the length of its absence.
     struct Count: Hashable, Sendable {
@@ -20,7 +20,7 @@ struct Absences: Sendable {
 
     /// How many nodes are announced; that many fit a datagram.
     static let countMax = 40
-    /// The longest absence that is announced; no patience is longer.
+    /// The cap on announced absences, which equals the longest patience.
     static let lengthMax = TaskSpec.patienceMax
     /// The interval between unchanged announcements, in request timeouts.
     private static let pause = 5
@@ -68,8 +68,10 @@ struct Absences: Sendable {
         if !begun.isEmpty, now - updatedAt > requestTimeout * Self.validity { reset() }
     }
 
-    /// Computes each node's absence; if a duplicate replaced its session, the absence starts one
-    /// lease later, since the old lease may still be valid.
+    /// Computes each node's absence.
+    ///
+    /// If a duplicate has replaced the node's session, the absence starts one lease later, since
+    /// the old lease may still be valid.
     private func absences(in table: LockTable, at now: Instant) -> [NodeID: Absence] {
         guard !table.isRecovering || table.mutation.isOn(.dropsWhileRecovering) else { return [:] }
         let present = Set(table.sessions.values.map(\.node))

@@ -1,9 +1,9 @@
 import Model
 import Raft
 
-/// The two services that only a leader runs, and the timers of its periodic work.
+/// The leader's lease service and voter manager, and the timers of its periodic work.
 ///
-/// None of it outlives the leadership.
+/// All of it is discarded when the leader steps down.
 struct Leadership: Sendable {
     /// How often the leader checks sessions and voters; also the least time between watermarks.
     private static let upkeepInterval: Duration = .milliseconds(250)
@@ -27,7 +27,7 @@ struct Leadership: Sendable {
 
     mutating func scheduleUpkeep(after now: Instant) { upkeepDue = now + Self.upkeepInterval }
 
-    /// Asks for a signature if the commit index has passed the `known` watermark.
+    /// Requests a signed commit watermark if the commit index has passed the `known` one.
     mutating func signWatermark(
         of log: ReplicatedLog, above known: CommitWatermark?, at now: Instant,
         emit: (LockEffect) -> Void
@@ -40,8 +40,10 @@ struct Leadership: Sendable {
 
     mutating func didAnnounceGeneration(at now: Instant) { announcedAt = now }
 
-    /// Whether to announce the generation again; announcing once per lease reaches members of other
-    /// generations despite lost messages.
+    /// Whether to announce the generation again.
+    ///
+    /// It is repeated once per lease, so that members of other generations get it despite lost
+    /// messages.
     func isAnnouncementDue(leaseLength: Duration, at now: Instant) -> Bool {
         now - announcedAt >= leaseLength
     }

@@ -75,9 +75,7 @@ struct LeaseService: Sendable {
     private let since: Instant
     /// The latest time until which each session's holder may trust its lease.
     private var expiries: [SessionID: Instant] = [:]
-    /// The sessions whose replacement is proposed.
-    ///
-    /// Their renewals get no answer.
+    /// The sessions whose replacement is proposed; their renewals get no answer.
     private var replaced: [Requester: SessionID] = [:]
     /// Requests to replace a session, held until the table is up to date.
     private var heldOpenings: [NodeID: LockRequest] = [:]
@@ -167,8 +165,8 @@ struct LeaseService: Sendable {
         }
         let predecessor = replaced.removeValue(forKey: Requester(of: request))
         for session in entry.openedSessions {
-            // A new session must not expire before its predecessor, whose lease may be longer: this
-            // session's expiry can free claims that wait for the predecessor.
+            // A new session must not expire before its predecessor's lease ends, because its expiry
+            // can free claims that were made under that lease.
             let inherited = predecessor.map { expiry(of: $0, in: table) } ?? now
             expiries[session] = max(
                 now + LockConfiguration.leaderLease(table.leaseLength), inherited)
@@ -179,7 +177,7 @@ struct LeaseService: Sendable {
 
     /// Registers a renewal and returns the ID of its Raft read.
     ///
-    /// It is answered once a majority has confirmed this leader in a round that began after now.
+    /// The renewal is answered once a majority has confirmed this leader anew.
     mutating func beginRead(for renewal: Renewal) -> UInt64 {
         lastContext += 1
         reads[lastContext] = renewal
@@ -188,13 +186,12 @@ struct LeaseService: Sendable {
 
     mutating func readDropped(_ context: UInt64) { reads[context] = nil }
 
-    /// Decides a renewal whose read is confirmed and applied.
-    ///
-    /// Returns `nil` if it gets no answer.
+    /// Decides a renewal whose read is confirmed and applied; `nil` means no answer.
     mutating func readConfirmed(_ context: UInt64, table: LockTable, at now: Instant) -> Verdict? {
         guard let renewal = reads.removeValue(forKey: context) else { return nil }
         let mutation = configuration.mutation
-        // Don't extend a lease whose end is already recorded in a proposed replacement session.
+        // Don't renew a session whose replacement is proposed: that proposal already records when
+        // the old lease ends.
         if replaced.values.contains(renewal.session), !mutation.isOn(.renewsReplaced) { return nil }
         let isExpiring = isExpiring(renewal.session) && !mutation.isOn(.renewsExpiring)
         let isEvicted =
@@ -211,9 +208,7 @@ struct LeaseService: Sendable {
                 && !isEvicted)
     }
 
-    /// Promises not to expire a session before `until`.
-    ///
-    /// An earlier, longer promise stands.
+    /// Promises not to expire a session before `until`; never shortens an earlier promise.
     mutating func promise(_ session: SessionID, until: Instant, table: LockTable) {
         expiries[session] = max(expiry(of: session, in: table), until)
     }
@@ -222,7 +217,7 @@ struct LeaseService: Sendable {
 
     /// The holders whose lease may exceed the current length, and the limit to send to each.
     ///
-    /// They are sorted by session, and are asked once per request timeout.
+    /// The list is sorted by session, and returned at most once per request timeout.
     mutating func limitsToRequest(log: ReplicatedLog, at now: Instant) -> [(NodeID, LeaseLimit)] {
         guard log.table.longestLease > log.table.leaseLength,
             limitsRequestedAt.map({ now - $0 >= configuration.requestTimeout }) ?? true
@@ -246,8 +241,8 @@ struct LeaseService: Sendable {
     /// Brings a session's expiry forward, once its holder and guard have adopted the current
     /// length.
     ///
-    /// The nonce shows that they did so at this leader's request, and that no longer lease has been
-    /// granted since.
+    /// The nonce proves that they did so at this leader's request, and that the lease length has
+    /// not changed since.
     mutating func limitConfirmed(
         _ session: SessionID, by node: NodeID, nonce: UInt64, log: ReplicatedLog, at now: Instant
     ) {
@@ -289,9 +284,8 @@ struct LeaseService: Sendable {
 
     /// The operation that changes or settles the lease length, if one is needed.
     ///
-    /// The length is in the log so that all leaders count alike. Settling records that no earlier,
-    /// longer lease is still valid, so later leaders need not wait for one. It happens when the
-    /// longer length has passed, or earlier if every holder has adopted the shorter one.
+    /// The length is logged so that all leaders use the same. Settling logs that all earlier,
+    /// longer leases have expired or been shortened, so that later leaders need not wait for them.
     func leaseLengthChange(log: ReplicatedLog, at now: Instant) -> LockOperation? {
         let length =
             log.engine.members.voters.count >= 3
@@ -311,7 +305,7 @@ struct LeaseService: Sendable {
             || table.sessions.keys.allSatisfy { isPromiseShort($0, in: table, at: now) }
     }
 
-    /// Whether a forced generation may start to grant, because all leases of the lost one are over.
+    /// Whether a forced quorum may grant claims: all leases of the old generation are over.
     func mayEndRecovery(of table: LockTable, at now: Instant) -> Bool {
         recoveryEnd(of: table).map { $0 <= now } ?? false
     }
@@ -338,9 +332,7 @@ struct LeaseService: Sendable {
     /// Whether a `collect` operation is pending.
     var isCollecting: Bool { maintenance.contains(.collection) }
 
-    /// Whether the session's expiry is proposed.
-    ///
-    /// Its renewals are then refused.
+    /// Whether the session's expiry is proposed; its renewals are then refused.
     func isExpiring(_ session: SessionID) -> Bool { maintenance.contains(.expiry(session)) }
 
     /// The earliest time at which a session may be expired.
@@ -375,8 +367,8 @@ struct LeaseService: Sendable {
 
     /// How long, in nanoseconds, some process may still trust the lease of a replaced session.
     ///
-    /// For the leader's own session on this machine that is zero, because this daemon is its holder.
-    /// A session of a copy on another machine gets no such exception.
+    /// It is zero for the leader's own session, which this daemon holds, unless a duplicate on
+    /// another machine opened it.
     private func remainingLease(
         of session: SessionID, in table: LockTable, at now: Instant
     ) -> UInt64 {

@@ -8,8 +8,8 @@ enum RequestAdmission: Sendable {
     /// The request was applied and its answer was lost. The results are committed, so it does not
     /// matter whether this node still leads.
     case repeatAnswer([LockResult])
-    /// The request replaces a session that may be newer than this leader's table, so the remaining
-    /// lease is not known yet.
+    /// Defer the request: it replaces a session that this leader's table may not show yet, so the
+    /// remaining lease is unknown.
     case hold
     /// The request evicts these voters. They must give up their votes first, as leaving nodes do, or
     /// the lock could lose its majority. The client is told to ask again later.
@@ -37,7 +37,7 @@ extension LockResult {
     /// How long the client should wait before it asks again for a task that another session holds.
     func retryDelay(in table: LockTable, leases: LeaseService?, at now: Instant) -> Duration {
         guard case .held(_, _, let session) = self else { return .zero }
-        // A claim that is kept for an absent node has no predictable end.
+        // The claim is kept for an absent node, with no known end, so retry after one lease.
         guard table.sessions[session] != nil else { return table.leaseLength }
         return max((leases?.expiry(of: session, in: table) ?? .distantFuture) - now, .zero)
     }

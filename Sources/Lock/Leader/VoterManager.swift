@@ -62,7 +62,7 @@ struct VoterManager: Sendable {
         return voters
     }
 
-    /// The live voter that was heard last, which is the best one to take over leadership.
+    /// The live voter most recently heard from, which is the best one to take over as leader.
     func successor(among voters: [NodeID], members: MemberDirectory) -> NodeID? {
         let others = voters.filter { $0 != id && members[$0]?.state == .alive }
         return others.max { left, right in
@@ -94,8 +94,8 @@ struct VoterManager: Sendable {
             let heard = max(lastHeard[voter] ?? since, aliveSince(voter) ?? .zero)
             unresponsive[voter] = now - heard >= timeout && members.isReachable(voter) ? now : nil
         }
-        // After a timeout, mark new voters that have not caught up as unresponsive. The others are
-        // only waiting for them.
+        // After a timeout, mark the proposed voters that have not caught up as unresponsive, since
+        // they block the whole change.
         guard let wanted, now - wanted.since >= timeout * 2 else { return }
         for node in wanted.voters
         where !engine.members.voters.contains(node) && !engine.hasCaughtUp(node) {

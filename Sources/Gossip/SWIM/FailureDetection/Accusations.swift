@@ -7,7 +7,7 @@ struct Accusations: Sendable {
 
     /// How many distinct accusers confirm a suspicion without a failed probe by this node.
     ///
-    /// It does not shrink with the cluster: a node that sees few peers must not trust just one.
+    /// It is the same in small clusters: a node that sees few peers must not trust just one.
     static let quorum = 3
 
     var count: Int { statements.count }
@@ -15,7 +15,7 @@ struct Accusations: Sendable {
     /// Whether the accusations have reached the quorum.
     var isConfirmed: Bool { count >= Accusations.quorum }
 
-    /// Whether one more accuser would count; asked before its signature is verified.
+    /// Whether an accusation by this node would count; checked before its signature.
     func isNews(_ accuser: NodeID) -> Bool { !isConfirmed && self[accuser] == nil }
 
     subscript(accuser: NodeID) -> SuspectStatement? { statements.first { $0.accuser == accuser } }

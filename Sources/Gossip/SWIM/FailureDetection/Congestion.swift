@@ -1,10 +1,11 @@
 import Model
 
-/// Distinguishes delay from packet loss: a reply to an already failed probe was queued.
+/// Detects congestion, as opposed to packet loss, from replies that arrive after their probe
+/// failed.
 ///
-/// Repeated pings, helpers and witnesses overcome loss, but only lengthen queues. Local health
-/// cannot tell the two apart. One late member is merely slow; two mean that this node or the whole
-/// cluster is behind.
+/// Retries, helpers and witnesses overcome loss but worsen congestion, and the health score cannot
+/// tell the two apart. Late replies from one member mean that it is slow; from two, that this node
+/// or the cluster is congested.
 struct Congestion: Sendable {
     /// The latest failed probes that have had no reply, the oldest first.
     private var failed: [Probe] = []
@@ -35,7 +36,7 @@ struct Congestion: Sendable {
         failed.removeAll { table.state(of: $0.target) == .dead }
     }
 
-    /// Notes a late reply, which counts for `span`.
+    /// Notes a late reply; one from another member within `span` signals congestion.
     mutating func noteLateReply(from member: NodeID, span: Duration, at now: Instant) {
         if let lastLate, lastLate.member != member, now < lastLate.until { end = now + span }
         lastLate = (member, now + span)

@@ -22,7 +22,8 @@ struct FailureDetector: Sendable {
 
     /// How many more dead members are tried when one has answered.
     private static let reconnectionFanout = 2
-    /// For how many probe intervals a challenge counts as a late reply to a failed probe.
+    /// For how many probe intervals after a probe fails a challenge from its target is taken as a
+    /// late reply.
     private static let lateIntervalsMax = 60
 
     /// The probes in flight, and the suspects that wait for one.
@@ -54,12 +55,12 @@ struct FailureDetector: Sendable {
         return next
     }
 
-    /// Whether replies come too late, so that this node sends as little as it can.
+    /// Whether replies are arriving late; this node then sends as little as it can.
     func isCongested(at now: Instant) -> Bool { congestion.isPresent(at: now) }
 
     /// The least time between two rounds of gossip: none while this node is healthy.
     ///
-    /// Under overload false suspicions and their refutations fill every node's queue of rumours.
+    /// The pause keeps false suspicions and their refutations from adding to an overload.
     func gossipPause(context: NodeContext) -> Duration {
         let score = isCongested(at: context.now) ? health.scoreMax : health.score
         return context.configuration.rumourInterval * (score * score) / 2
@@ -119,7 +120,7 @@ struct FailureDetector: Sendable {
         nextReconnection = now + context.random.duration(upTo: configuration.reconnectInterval)
     }
 
-    /// Moves overdue work to `now`, so that the startup check is not taken for a stall.
+    /// Moves overdue work to `now`, so that the wait at startup does not count as a stall.
     mutating func resume(at now: Instant) {
         nextRoundProbe = max(nextRoundProbe, now)
         nextReconnection = max(nextReconnection, now)
@@ -164,12 +165,13 @@ struct FailureDetector: Sendable {
 
     /// Probes a member out of turn because a stream to it has closed; this is not in SWIM.
     ///
-    /// The kernel closes a dead daemon's streams long before its next probe. But anybody on the
-    /// path can close a stream, so this is a reason to probe and not to suspect.
+    /// A closed stream reveals a dead daemon long before the next regular probe. It does not start
+    /// a suspicion, because anybody on the network path can close a stream.
     mutating func streamEnded(
         with node: NodeID, table: MemberTable, context: inout NodeContext
     ) -> [Action] {
-        // Under packet loss or CPU shortage, probes would open streams that end and start more probes.
+        // Skip the probe under packet loss or CPU shortage. Probes open streams, and each that
+        // closes would start another probe.
         guard table.suspects.isEmpty, health.stretch == 1 else { return [] }
         guard node != context.id, table.state(of: node) == .alive, probes.hasRoom,
             !probes.isProbing(node)
@@ -189,7 +191,7 @@ struct FailureDetector: Sendable {
             dead = dead.filter { now - (table[$0]?.stateSince ?? now) < .seconds(86_400) }
         }
         guard let target = dead.randomElement(using: &context.random) else { return nil }
-        // Sometimes by stream, for networks that pass nothing else.
+        // Sometimes use a stream, for networks that block datagrams.
         let channel: Channel = context.random.next() % 4 == 0 ? .stream : .datagram
         return (begin(target, .reconnection, context: &context), channel)
     }
@@ -203,7 +205,7 @@ struct FailureDetector: Sendable {
     ) -> [Action] {
         guard probe.reason != .reconnection else {
             probes.end(probe.number)
-            // The member may have come back and been accused meanwhile.
+            // The dead member may have come back and become a suspect meanwhile: probe it again.
             if table.suspects.contains(probe.target) { probes.enqueue(probe.target) }
             return []
         }
@@ -215,7 +217,7 @@ struct FailureDetector: Sendable {
                 : drawHelpers(probe.target, table: table, sessions: sessions, context: &context)
             probes.askedForHelp(probe.number, helpers: helpers)
             guard !isCongested else { return [] }
-            // By stream, too, in case only datagrams are lost.
+            // Also ping by stream, in case only datagrams are lost.
             return helpers.map { .askForHelp(probe, helper: $0) } + [.ping(probe, via: .stream)]
         }
         guard probe.endsAt <= context.now else {
@@ -226,7 +228,7 @@ struct FailureDetector: Sendable {
         health.probeFailed(nacksExpected: failed.nacksExpected, nacks: failed.nacks)
         if table.state(of: failed.target) != .dead { congestion.probeFailed(failed) }
         guard !isCongested else {
-            // The ack may still come, so this failure proves nothing.
+            // Under congestion the ack may still come, so accuse nobody.
             if table.suspects.contains(failed.target) { probes.enqueue(failed.target) }
             return []
         }
@@ -280,7 +282,7 @@ struct FailureDetector: Sendable {
         _ packet: AuthenticPacket, table: inout MemberTable, context: NodeContext,
         emit: (GossipEffect) -> Void
     ) {
-        // Ignore streams: packet loss delays them too.
+        // Only datagrams show congestion: packet loss alone can delay a stream.
         guard packet.channel == .datagram else { return }
         let (node, now, interval) = (
             packet.sender, context.now, context.configuration.probeInterval
@@ -349,8 +351,8 @@ struct FailureDetector: Sendable {
 
     /// Whether a delay is long enough to count as a stall of this process.
     ///
-    /// A node that is always late gives others more time already, through its health score. If it counted
-    /// that as a stall, too, it would never declare anybody dead.
+    /// The threshold grows with the health score. Otherwise a node that is always late would always
+    /// count as stalled, and never declare anybody dead.
     func isStall(_ delay: Duration, context: NodeContext) -> Bool {
         delay > context.configuration.probeTimeout * health.stretch
     }
@@ -401,18 +403,19 @@ struct FailureDetector: Sendable {
 
     /// The time between two pings of one probe.
     ///
-    /// Under loss a repeated ping is the cheapest way to an ack: it takes two packets, a helper four and a
-    /// stream a handshake. An unhealthy node waits long for acks, but still pings once per probe interval,
-    /// so that it notices soon when its link is back.
+    /// Repeating a ping is the cheapest answer to loss: two packets, against four through a helper.
+    /// The time grows with the health score, but only up to one probe interval, so that a node soon
+    /// notices when its link is back.
     private func repeatInterval(_ context: NodeContext) -> Duration {
-        // Slightly more than an even split, so that no ping is due just as the probe ends.
+        // Add 2 %, so that the last ping does not fall exactly on the probe's end.
         let share = 1.02 / Double(context.configuration.pingsPerProbe)
         return context.configuration.probeInterval * min(share * health.stretch, 1)
     }
 
     /// Draws helpers from the members most recently heard from.
     ///
-    /// A member beyond a partition is no help, and its silence would distort this node's health.
+    /// An unreachable helper is useless, and its missing nack would worsen this node's health
+    /// score.
     private func drawHelpers(
         _ target: NodeID, table: MemberTable, sessions: PeerSessions, context: inout NodeContext
     ) -> [NodeID] {

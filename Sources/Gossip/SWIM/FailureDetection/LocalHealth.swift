@@ -1,8 +1,6 @@
 /// This node's own health score: 0 when all is well, higher the more goes wrong.
 ///
-/// A slow node would blame its peers for missed acks, so it gives them more time.
-///
-/// Source: Lifeguard, section IV.A, "Local Health Aware Probe".
+/// The score lengthens timeouts, so that a slow node does not blame its peers for missed acks.
 struct LocalHealth: Hashable, Sendable {
     /// The score, 0…`scoreMax`.
     private(set) var score = 0

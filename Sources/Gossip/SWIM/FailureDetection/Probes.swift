@@ -54,8 +54,7 @@ struct Probes: Sendable {
 
     /// The most out-of-turn probes in flight.
     ///
-    /// Round probes and reconnections run on timers and are not counted, so other members are still
-    /// probed however many suspects there are.
+    /// Round probes and reconnections are not counted, so suspects cannot crowd them out.
     static let activeMax = 16
     /// The most members waiting for a probe; more than a cluster has.
     static let waitingMax = KeyRing.membersMax

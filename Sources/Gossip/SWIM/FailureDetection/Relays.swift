@@ -87,8 +87,8 @@ struct Relays: Sendable {
 
 /// Indirect probes, from the helper's side. Source: SWIM §3.1; the nacks are Lifeguard's, §IV.A.
 ///
-/// The target seals its ack for the origin, and the helper forwards it unchanged. So a helper can neither
-/// vouch for a dead member nor kill a live one.
+/// The target signs its ack for the origin, and the helper forwards it unchanged. So a helper
+/// cannot make a dead member look alive, or a live one dead.
 extension Relays {
     /// Accepts a member's request to ping `target`; returns whether to send the ping.
     ///
@@ -106,10 +106,10 @@ extension Relays {
                 endsAt: context.now + context.configuration.probeInterval * 2))
     }
 
-    /// The nacks that are due; they show their origins that this node is reachable.
+    /// The nacks that are due, which show each probe's origin that this helper is reachable.
     ///
-    /// If this node lists the target as dead, its accusations are sent too: a member that missed
-    /// them in gossip would wait up to six times as long as the others.
+    /// If the target is dead here, the accusations against it are sent too. An origin that missed
+    /// them would take up to six times as long to declare it dead.
     mutating func timeOut(table: MemberTable, at now: Instant) -> [Outgoing] {
         var messages: [Outgoing] = []
         for relay in expire(at: now) {

@@ -2,10 +2,9 @@ import Model
 
 /// How a member moves between alive, suspect and dead.
 ///
-/// 1. A node whose probe fails sends its signed accusation to a few `Witnesses`, and to nobody
-///    else.
-/// 2. Whoever gets an unconfirmed accusation probes the suspect. An ack clears the suspicion. After
-///    a failure it replies with its own accusation.
+/// 1. A node whose probe fails sends its signed accusation only to a few `Witnesses`.
+/// 2. Each of them probes the suspect. An ack clears the suspicion; otherwise the witness replies
+///    with its own accusation.
 /// 3. Three accusations are gossiped together. Their receivers start the timer and do not probe,
 ///    and the suspect must refute.
 ///
@@ -16,8 +15,7 @@ import Model
 enum SuspicionRules {
     /// How an accusation has arrived.
     enum Origin {
-        /// On its own: to or from a witness, as a reminder of a death, or in older releases'
-        /// gossip.
+        /// Without a quorum: to or from a witness, as a death reminder, or from an older release.
         case single
         /// With enough others about the same member to confirm the suspicion.
         case quorum
@@ -32,18 +30,18 @@ enum SuspicionRules {
         case forged
         /// The accusation is new: probe the member.
         case noted
-        /// The accusation completed a quorum that others accepted: gossip these statements.
+        /// The accusation came with a full quorum: gossip these statements.
         case accepted([SuspectStatement])
     }
 
     /// The conditions that extend this node's suspicion timeouts.
     struct Patience {
         var healthScore: Int
-        /// No member is declared dead before this time, since acks and refutations are queued.
+        /// No member is declared dead before this time, as congestion may delay its reply.
         var congestionEnd: Instant
     }
 
-    /// The most accusations that `drawReminders` adds to a probe; they fit beside any piggyback.
+    /// The most accusations that `drawReminders` adds to a probe, leaving room for a payload.
     static let remindersMax = 8
 
     /// A suspicion that starts at this moment; `count` includes this node and the suspect.
@@ -82,8 +80,8 @@ enum SuspicionRules {
         member.suspicion = suspicion
         markSuspect(member, in: &table, at: context.now, emit: emit)
         guard isCredible, !member.accusations.isConfirmed else { return [] }
-        // Ask witnesses at the first failure if nobody else accuses, then from the third on. At the
-        // second failure, their replies are still pending.
+        // Ask witnesses after the first failed probe, unless others already accuse, and after the
+        // third and later ones. After the second, their replies are still pending.
         let count = suspicion.reportCount
         guard count > 2 || count == 1 && accusers.isEmpty else { return accusers }
         let witnesses = Witnesses.choose(
@@ -121,7 +119,7 @@ enum SuspicionRules {
         else { return .ignored }
         let isRepeatCounted =
             context.mutation.isOn(.countsRepeatedAccuser) && !member.accusations.isConfirmed
-        // This node's own accusation counts only until the member has answered it.
+        // Ignore echoes of this node's own accusation: the member may have acked since.
         let isNews =
             accuser != context.id && accuser != member.id
             && (member.accusations.isNews(accuser) || isRepeatCounted)
@@ -136,14 +134,14 @@ enum SuspicionRules {
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         if origin == .memberList { suspicion.needsRefutation = true }
         if origin == .quorum, member.accusations.isConfirmed {
-            // The quorum's sender waited one probe interval; backdate so that all timers align.
+            // The quorum's sender started its timer one probe interval ago; backdate to match it.
             suspicion.started = min(suspicion.started, now - context.configuration.probeInterval)
             member.suspicion = suspicion
             return .accepted(accept(member, in: &table, at: now, emit: emit))
         }
         member.suspicion = suspicion
         if member.stateSince == now {
-            // The member was only just added, with no evidence that it is alive.
+            // The member was only just added, so nothing shows that it is alive: suspect it now.
             markSuspect(member, in: &table, at: now, emit: emit)
         } else {
             table.annotate(member.id) { $0 = member }
@@ -205,8 +203,9 @@ enum SuspicionRules {
 
     /// Accusations against some recently dead members, for a probe with no rumours to carry.
     ///
-    /// Fingerprints do not reveal a missed death. A node's own probes do, but can take two rounds
-    /// (SWIM §4.3): half an hour with 1,000 nodes. Source: `Docs/Internals/Decisions/0036`.
+    /// They inform a node that missed a death. Fingerprints omit deaths, and its own probes can
+    /// take two rounds (SWIM §4.3): half an hour with 1,000 nodes. Source:
+    /// `Docs/Internals/Decisions/0036`.
     static func drawReminders(table: MemberTable, context: inout NodeContext) -> [Rumour] {
         let now = context.now
         let twoRounds = context.configuration.probeInterval * (2 * table.livingCount)
@@ -232,14 +231,14 @@ enum SuspicionRules {
         return max(suspicion.started + wait + suspicion.standstill, patience.congestionEnd)
     }
 
-    /// When to declare the member dead; `nil` without a failed own probe or an accepted quorum.
+    /// When to declare the member dead; `nil` unless a probe failed here or a quorum was accepted.
     private static func expiry(of member: Member, patience: Patience, context: NodeContext)
         -> Instant?
     {
         guard let suspicion = member.suspicion else { return nil }
         let deadline = suspicion.deadline(accusers: member.accusations.count)
         if suspicion.isProbed { return max(deadline, patience.congestionEnd) }
-        // A slow node may not have read the refutation yet, so extend by its health score.
+        // Wait longer if this node is slow: the refutation may be waiting unread.
         let delay = context.configuration.probeInterval * patience.healthScore
         return suspicion.isAccepted ? max(deadline + delay, patience.congestionEnd) : nil
     }

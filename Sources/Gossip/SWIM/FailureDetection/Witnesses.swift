@@ -2,12 +2,11 @@ import Model
 
 /// Chooses the few members that are asked to probe a suspect.
 ///
-/// Members are ranked by a hash of their ID and the suspect's (rendezvous hashing). So all accusers
-/// of one suspect ask the same members, and each difference between member lists changes at most
-/// one witness. No accuser can influence the hash. Agreement is not required: any member probes
-/// when it is asked, and any member's accusation counts.
+/// Members are ranked by a hash of their ID and the suspect's (rendezvous hashing), which no
+/// accuser can influence. So accusers with similar member lists ask nearly the same witnesses. They
+/// need not agree: any member probes when asked, and any member's accusation counts.
 enum Witnesses {
-    /// How many members are asked at a time; two must confirm, so two may be out of reach.
+    /// How many witnesses are asked at a time: the two that must confirm, and two spares.
     static let count = 4
 
     /// The witnesses for an accuser's request; each `attempt` after 0 takes the next-ranked
