@@ -29,7 +29,7 @@ package enum Action: TargetAction {
 
     // Actions for other scheduling components.
     case scheduler(Scheduler.Event)
-    /// Delay claiming an array's new chunks if its data is elsewhere; `waited` is deducted.
+    /// Delay claiming an array's new chunks if its data is elsewhere, less the time `waited`.
     indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler

@@ -4,7 +4,7 @@ package import Gossip
 package import Model
 package import Table
 
-/// What this target reads of `NodeConfiguration`.
+/// The part of `NodeConfiguration` that scheduling reads.
 package protocol SchedulingSettings: ExecutionSettings {
     var policy: StealPolicy { get }
     var preemption: PreemptionTiming { get }
@@ -127,7 +127,7 @@ package struct Dispatcher: Sendable {
         _ context: ScheduleContext, using random: inout SeededGenerator
     ) -> Bool {
         let verdict = schedules.verdict(of: record, table, context)
-        // If an outage ended clock agreement, queue a step so that the schedule waits for it.
+        // If a run is newly blocked, as by lost clock agreement, let its schedule set an alarm.
         if verdict.obstacle != nil, schedules.obstacle(to: record) == nil {
             schedules.changed(record.id, table)
         }

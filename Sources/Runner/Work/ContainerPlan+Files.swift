@@ -17,7 +17,7 @@ extension ContainerPlan {
         guard wanted.software == nil, let name = files.fallbackProgram,
             let word = wanted.command.first
         else { return spec }
-        // An image's entrypoint comes before the task's command.
+        // Find the command's first word, which may follow the image's entrypoint.
         let index = spec.command.count - wanted.command.count
         guard !finds(word, asProgram: index == 0) else { return files.imports.isEmpty ? nil : spec }
         let sent = "\(TaskFiles.directory)/\(name)"

@@ -120,7 +120,7 @@ struct ContainerWork {
         try quota.limitLayer(plan.spec, paths)
         let quotaBytes = quota.isEnforced ? plan.spec.options.diskBytes : nil
         let software = try inputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
-        // Only chunk 0 keeps the notice: it is the same for all, and results stay in memory.
+        // Only chunk 0 keeps the input notice: all chunks' are the same, and it costs memory.
         if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
         // Links among the inputs decide where the mounts below /work end up.
         let plan = try plan.mountingWork(paths.work, for: plan.spec, softwareLayers: software)
@@ -142,7 +142,7 @@ struct ContainerWork {
         }
     }
 
-    /// Runs the program under `magpie-chunk`, if installed, so that the container can outlast it.
+    /// Runs the program under `magpie-chunk`, if installed, so the container survives its exit.
     private func stageParent(_ plan: ContainerPlan, _ paths: ContainerPaths) throws -> ContainerPlan
     {
         var plan = plan
@@ -163,7 +163,7 @@ struct ContainerWork {
         let staged = try inputs.perform("prepare the chunk's members", paths) {
             try chunks.stage(chunk, plan, paths)
         }
-        // Check only a directly run member's program; `magpie-chunk` reports a missing one.
+        // Check the program only if it runs without `magpie-chunk`, which would report it missing.
         guard plan.hasEntryAsProgram, staged.ownFiles.count == plan.ownFiles.count else {
             return staged
         }

@@ -18,7 +18,7 @@ struct ImportUnpacker {
     private var outdated: Set<TreePath> = []
     /// The `outdated` paths that another parent or the task's own upload has.
     private var leftOut: Set<TreePath> = []
-    /// The uploads that a `--delete` parent deleted: this task's `own`, and all left `missing`.
+    /// Uploads deleted by a parent with `--delete`: this task's `own`, and all that stay `missing`.
     private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
@@ -112,7 +112,7 @@ struct ImportUnpacker {
         overwritten = overwritten ?? imported.overwritten
     }
 
-    /// The paths that one output part carried over from its inputs, and another part wrote.
+    /// The paths that one output part carried over from its inputs, while another part wrote them.
     private mutating func remadeFiles(in parts: [OutputPart]) throws -> Set<TreePath> {
         var (carried, remade): (Set<TreePath>, Set<TreePath>) = ([], [])
         for part in parts where parts.count > 1 { carried.formUnion(try marks(of: part).carried) }
@@ -128,7 +128,7 @@ struct ImportUnpacker {
 
     /// Unpacks the task's own inputs, except for paths that parents' outputs already have.
     ///
-    /// The user still has those files, and a stale copy beside a parent's would match `out/*` too.
+    /// Skipped inputs are not kept under a new name: the user has them, and `out/*` would match.
     mutating func add(inputs: BlobDigest, admit: (TreeProgress) throws -> Void) throws {
         _ = try add(
             OutputPart(tree: inputs), below: .root, omitting: deleted.own, suffix: nil, admit: admit

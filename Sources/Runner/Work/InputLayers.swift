@@ -118,7 +118,7 @@ struct InputLayers {
         let kept = try layers(named: "hidden \(tree) \(parents)") { draft, _ in
             let reader = try blobs.reader(of: tree)
             try TreeManifest(root: tree, from: reader).forEachEntry(from: reader) {
-                // An uploaded journal must not show beside a parent's database.
+                // Copy instead if an uploaded journal would appear beside a parent's database.
                 if let database = $0.path.database,
                     MergeHistory.exists(database, in: "\(parents)/root"),
                     !MergeHistory.exists($0.path, in: "\(parents)/root")

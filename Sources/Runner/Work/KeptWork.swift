@@ -32,7 +32,7 @@ package final class KeptWork: Sendable {
     /// Blocks until all queued scans and deletions are done.
     func waitUntilIdle() { for queue in [surveys, deletions] { queue.waitUntilEmpty() } }
 
-    /// Keeps `/work` if needed, before its layer goes; after a reboot `mayHaveRun` is a guess.
+    /// Saves `/work` from its layer's removal, if needed; after a reboot `mayHaveRun` is a guess.
     func release(_ paths: ContainerPaths, mayHaveRun: Bool) {
         let (id, work) = (paths.id, paths.work)
         if mayHaveRun, Files.exists(work.root), work.result.map({ $0.files != nil }) ?? true {

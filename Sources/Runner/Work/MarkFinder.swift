@@ -48,7 +48,7 @@ struct MarkFinder {
         return (marks, remarks)
     }
 
-    /// Removes changed files from `same`; returns marks for deleted and merely touched inputs.
+    /// Removes changed files from `same`; returns marks for inputs that were deleted or touched.
     private func compare(
         _ same: inout [TreePath: TreeEntry], of outputs: FileTree?, hidden: [TreePath]
     ) throws -> OutputMarks {
@@ -102,7 +102,7 @@ struct MarkFinder {
         }
     }
 
-    /// Marks a database and its journals as all written or all unwritten; reads don't count.
+    /// Marks a database and its journals as all written if any got new data, else as unwritten.
     private static func markDatabases(
         among kept: [TreePath: TreeEntry], in marks: inout OutputMarks
     ) {

@@ -40,7 +40,7 @@ final class Overlay: Sendable {
 
     /// Mount options, as in `magpie-launch`, that let inputs be renamed or chmodded without a copy.
     ///
-    /// A user namespace allows neither; see `RootlessInputs`.
+    /// A user namespace forbids these options; see `RootlessInputs`.
     private static let options =
         RootlessUser.current == nil
         ? "redirect_dir=on,metacopy=on,index=off" : "userxattr,index=off"

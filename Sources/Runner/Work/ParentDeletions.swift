@@ -30,7 +30,9 @@ struct ParentDeletions {
         }
     }
 
-    /// A tree's deleted entries, except non-empty folders and journals of surviving databases.
+    /// The paths in `tree` that parents deleted.
+    ///
+    /// Non-empty folders and the journals of surviving databases are not included.
     func paths(in tree: BlobDigest, _ blobs: BlobStore) throws -> Set<TreePath> {
         guard !parents.isEmpty else { return [] }
         var gone: Set<TreePath> = []

@@ -21,9 +21,9 @@ struct RootlessInputs {
         guard sizeBytes > copySizeBytesMax else { return nil }
     }
 
-    /// Copies up the top-level folders that have checkpoints, then the smallest, within the limit.
+    /// Copies top-level input folders to the upper layer: checkpoints, then the smallest that fit.
     func copyFolders(into folder: WorkFolder, of spec: TaskSpec) throws {
-        // Programs rename the folders of their checkpoints.
+        // Checkpoint folders come first, because programs often rename them.
         let checkpoints = (spec.checkpoint?.folders ?? []).compactMap { Files.components($0).first }
         var copied: [String] = []
         try folder.edit { top in
@@ -39,7 +39,7 @@ struct RootlessInputs {
             }
         }
         guard !copied.isEmpty else { return }
-        // List the copies now: a first listing clears an overlay flag; tar would see a change.
+        // List each copy now: the first listing clears an overlay flag, which tar sees as a change.
         try folder.edit { top in for name in copied { _ = size(of: "\(top)/\(name)") } }
     }
 

@@ -126,7 +126,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// Candidate bases for a new tree's delta, best first; they are kept as in `layers`.
+    /// The best bases for a new tree's delta, in order; none is evicted while `user` exists.
     func bases(for new: Record, user: WorkFolder) throws(RunnerError) -> [(
         key: String, folder: String
     )] {
@@ -221,7 +221,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     private func evictOne(usedBefore limit: Date) -> Bool {
         let path: String? = condition.withLock {
             guard let key = oldestUnused(usedBefore: limit) else { return nil }
-            // Unlinking the record invalidates the tree even if a full disk fails the rename.
+            // Unlink the record first, so the tree is invalid even if renaming fails (full disk).
             let (path, away) = ("\(directory)/\(key)", scratchPath)
             unlink("\(path)/record")
             trees[key] = nil

@@ -6,7 +6,7 @@ import Model
 ///
 /// The task controls everything below `root`, and nothing beside it.
 struct WorkFolder: Sendable {
-    /// Holds the folder and its records.
+    /// The directory that contains `root` and the records.
     let directory: String
     /// The container that may have the folder mounted.
     var container: ContainerPaths?
@@ -118,7 +118,7 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// Calls `body` with a `view` path and pack options for `selection`; `nil` selects the changes.
+    /// Calls `body` with the folder's path and options to pack `selection` (`nil`: changed files).
     func select<Value>(
         _ selection: PackSelection?, _ options: PackOptions,
         _ body: (String, PackOptions) throws -> Value
@@ -151,7 +151,7 @@ struct WorkFolder: Sendable {
 
     /// The overlay in the namespace of a running container's monitor.
     ///
-    /// A second overlay's content would be undefined while the task changes the upper folder.
+    /// Mounting a second overlay is undefined behavior while the task changes the upper folder.
     private var mountedOverlay: Overlay? {
         guard let container, let monitor = container.monitor,
             case let pin = Files.realPath(container.workPin), let below = Files.status(pin),
@@ -232,7 +232,7 @@ struct WorkFolder: Sendable {
         return OutcomeReason(stored: String(text.dropLast())).outputs
     }
 
-    /// Records the stored outputs if the disk has room; a final dot marks the record as whole.
+    /// Records the stored outputs if the disk has room; a trailing "." marks the file complete.
     func record(_ outputs: AttemptOutputs) {
         try? Files.write(OutcomeReason("", outputs: outputs).bytes + ".".utf8, to: resultFile)
     }

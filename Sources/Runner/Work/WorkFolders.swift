@@ -19,7 +19,7 @@ final class WorkFolders: @unchecked Sendable {
     /// The keys of the unpacked trees that any folder needs.
     static func treesInUse(in dataDirectory: String) -> Set<String> {
         let (layers, kept) = ("\(dataDirectory)/layers", keptDirectory(in: dataDirectory))
-        // Scan layers first: folders move from there to `kept`, so none is missed.
+        // Scan `layers` before `kept`, so that a folder that moves between them is not missed.
         let inLayers = Files.names(in: layers).flatMap {
             WorkFolder(directory: "\(layers)/\($0)/files").treesInUse
         }

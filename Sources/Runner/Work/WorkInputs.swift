@@ -41,7 +41,7 @@ final class WorkInputs: Sendable {
         isRootless = configuration.rootlessUser != nil
     }
 
-    /// A container with files is about to be created.
+    /// Registers a container that is about to be created, so that `abandon` can cancel it.
     func expect(_ id: ContainerID) {
         isKilled.withLock { $0[id] = $0[id] ?? false }
     }
@@ -51,7 +51,7 @@ final class WorkInputs: Sendable {
         isKilled.withLock { if $0[id] != nil { $0[id] = true } }
     }
 
-    /// A container's creation is over.
+    /// Unregisters a container once its creation has ended.
     func forget(_ id: ContainerID) {
         isKilled.withLock { $0[id] = nil }
     }
@@ -76,7 +76,7 @@ final class WorkInputs: Sendable {
             options.owner = owner
             options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
             if options.isCanceled() { throw FileTreeError.canceled }
-            // Take a slot only to write: a task whose tree we wait for may itself need a slot.
+            // Hold a job slot only while writing: a task that we wait for may need one to unpack.
             let shared = InputLayers(
                 trees, blobs, for: folder, options: options, canStack: tryOverlay()
             ) { [self, options] in try write(quotaBytes: nil, options, $0) }
@@ -106,7 +106,7 @@ final class WorkInputs: Sendable {
         } catch {
             let failure = classify(
                 error, "unpack the task's files", in: folder, hasQuota: quotaBytes != nil)
-            // The node needs the space back before it can record the refusal.
+            // Free the disk space now, or the node may be unable to record the refusal.
             if case .declined = failure { Files.remove(folder.directory) }
             throw counted(failure, of: id.task)
         }

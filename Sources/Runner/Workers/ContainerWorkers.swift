@@ -31,7 +31,7 @@ final class ContainerWorkers: Sendable {
         _ = isSent.wait(timeout: .now() + Self.signalDelayMax)
     }
 
-    /// A container has ended; its record is complete when this returns.
+    /// Stops watching an ended container; its `WorkerRecord` is complete on return.
     func end(_ id: ContainerID) { watches.withLock { $0.removeValue(forKey: id) }?.end() }
 
     /// Stops watching; the containers run on.

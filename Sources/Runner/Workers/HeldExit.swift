@@ -5,8 +5,8 @@ import Synchronization
 
 /// Hides the exit of a container's process from its parent until `release`.
 ///
-/// A thread ptraces the process, because the kernel notifies a tracer first. The hold ends with
-/// that thread, and so with the daemon. A process that cannot be traced is only polled.
+/// A thread ptraces the process, because the kernel notifies a tracer first. The hold ends if the
+/// thread or the daemon exits. A process that cannot be traced is only polled.
 final class HeldExit: Sendable {
     /// The stage of its exit at which the process is held.
     enum Point {

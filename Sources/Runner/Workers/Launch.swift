@@ -21,8 +21,8 @@ struct Launch {
 
     /// Scans `/proc`, ignoring processes that `client exec` started; blocks.
     ///
-    /// `known` workers stay workers: a process shows no variables during exit or exec, and its
-    /// children would then seem to be the topmost.
+    /// `known` processes still count as workers: their environment is unreadable during exit or
+    /// exec, and their children would be mistaken for workers.
     init(in paths: ContainerPaths, _ processes: ContainerProcesses, known: Set<pid_t> = []) {
         let parent = paths.parent
         let living = processes.all(of: paths).filter { $0 != parent }

@@ -12,7 +12,7 @@ struct WorkerRecord: Codable, Equatable {
         var start: Int64
         /// Changes to the checkpoint folder from this time on count as a new save.
         var end: Int64
-        /// Whether the program continued after the launcher, which implies that its files are good.
+        /// Whether the program ran on after its launcher exited, so its files are presumed good.
         var isAccepted = false
     }
 

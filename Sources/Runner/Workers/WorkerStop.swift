@@ -65,8 +65,7 @@ struct WorkerStop {
 
     /// Waits briefly for a launcher to exit after its workers, then signals it.
     ///
-    /// The workers may have saved because another rank stopped; only the launcher's exit code shows
-    /// that.
+    /// Only its own exit code shows whether the workers saved just because another rank stopped.
     private func stopIfLingering(_ launcher: pid_t) {
         for _ in 0..<Self.lingerLooksMax where ContainerProcess.isRunning(launcher) {
             usleep(Self.lookIntervalMicroseconds)
@@ -86,7 +85,7 @@ struct WorkerStop {
         holds = [:]
     }
 
-    /// Signals new workers; after a failure also orphans, which a wrapper script may leave.
+    /// Signals new workers and, once one has failed, any orphans that a wrapper script left.
     private mutating func signalNew(in launch: Launch) {
         launchers.formUnion(launch.launchers)
         let new = launch.workers.union(hasFailed ? launch.orphans : []).filter { holds[$0] == nil }

@@ -13,7 +13,7 @@ final class WorkerWatch: @unchecked Sendable {
         var lookCount = 0
         /// When one of the record's launchers was last seen alive.
         var launcherSeen = WorkerWatch.now
-        /// Whether a worker died just before the stop, so that the others' success does not count.
+        /// Whether a worker died just before the stop; the other workers' success is then ignored.
         var wasBrokenAtStop = false
     }
 

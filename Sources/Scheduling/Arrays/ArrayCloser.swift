@@ -5,7 +5,7 @@ import Model
 /// Any node may do each of these, any number of times. The first node in the array's ring does them
 /// at once, and each other one only after the array has made no progress for a while.
 struct ArrayCloser: Sendable {
-    /// How many chunks one step closes at most; four full requests to the lock.
+    /// The most chunks that one step closes, which fill four lock requests.
     static let batchMax = 256
     /// The minimum time between merges of results into the summary.
     private static let foldInterval: Duration = .milliseconds(250)
@@ -39,7 +39,7 @@ struct ArrayCloser: Sendable {
     /// Records that results were merged into the summary.
     mutating func folded() { unfoldedSince = nil }
 
-    /// Rewinds the stop pass to a chunk whose claim was released.
+    /// Moves `cursor` back to a released chunk, so that `stopChunks` closes it.
     mutating func released(_ number: Int) { cursor = min(cursor, number) }
 
     // MARK: Steps
@@ -99,7 +99,7 @@ struct ArrayCloser: Sendable {
         return false
     }
 
-    /// Whether the wait to learn why the array was stopped is over; the cause may be lost.
+    /// Whether the wait for the cause of the array's stop is over; it may never arrive.
     func hasWaitedForCause(_ context: ArrayContext, into step: inout ArrayStep) -> Bool {
         if progressed + Self.resultsWait <= context.now { return true }
         // Poll: the array gets no event when a parent is collected.
@@ -109,8 +109,8 @@ struct ArrayCloser: Sendable {
 
     /// Gives up on collected chunks whose results were lost with the nodes that had them.
     ///
-    /// Anti-entropy normally brings the summary right after the collection, so this waits long, and
-    /// the wait restarts whenever the node has no lease.
+    /// The wait is long, as anti-entropy normally delivers the results soon after the collection.
+    /// It restarts whenever the node has no lease.
     mutating func giveUpCollected(
         _ progress: ArrayProgress, isCollected: (Int) -> Bool, _ context: ArrayContext,
         into step: inout ArrayStep

@@ -10,7 +10,7 @@ struct ArrayIndex: Sendable {
     private(set) var rows: [TaskID: ChunkID] = [:]
     /// The rows of complete and stopped chunks, which await collection.
     private var spentRows: Set<TaskID> = []
-    /// The IDs of arrays that are not closed, are running, or offer chunks on this node.
+    /// The IDs of open arrays; the next two sets have those that run, and that offer chunks here.
     private(set) var open: Set<TaskID> = []
     private(set) var running: Set<TaskID> = []
     private(set) var offering: Set<TaskID> = []

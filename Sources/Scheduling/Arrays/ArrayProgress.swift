@@ -58,12 +58,12 @@ package struct ArrayProgress: Sendable {
         guard end == .failed, let start = finalCancels?.start, chunks.upperBound > start else {
             return count(chunks, as: end)
         }
-        // From `start` on, count failures as stopped; listed cancels are already finished.
+        // Failed chunks from `start` on count as stopped; `settle` has counted the real cancels.
         let isNew = count(max(chunks.lowerBound, start)..<chunks.upperBound, as: .stopped)
         return count(min(chunks.lowerBound, start)..<start, as: end) || isNew
     }
 
-    /// Applies the member cancels listed in the array's close, and reverts all later ones.
+    /// Applies the member cancels listed in the array's close, and undoes those that came too late.
     mutating func settle(_ cancels: FinalCancels) {
         guard finalCancels == nil else { return }
         for number in failed.ranges.joined() where cancels.excludes(number) {

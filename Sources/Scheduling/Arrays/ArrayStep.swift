@@ -25,7 +25,7 @@ struct ArrayContext {
 
 /// What one step of an array asks of its node; chunks are named by their numbers.
 struct ArrayStep {
-    /// The chunks to withdraw from the stealer, and those to offer to it.
+    /// The chunks to withdraw from the stealer.
     var withdrawn: [Int] = []
     var offered: [ChunkWindow.Offer] = []
     /// See `ChunkWindow.backlogTime`.
@@ -42,7 +42,7 @@ struct ArrayStep {
     var folds = false
     /// The outcome with which to close the array in the lock.
     var outcome: TaskOutcome?
-    /// Whether the array needs another step once `mayBegin` holds, or `mayClose`.
+    /// Whether the array needs another step once `mayBegin` is true.
     var waitsToBegin = false
     var waitsToClose = false
     /// Whether the array's state, as clients see it, may have changed.

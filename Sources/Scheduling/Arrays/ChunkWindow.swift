@@ -36,10 +36,10 @@ struct ChunkWindow: Sendable {
     private var marks: (older: Mark, newer: Mark)?
     /// How many of the next offers need no steal delay.
     private var promptCount = 0
-    /// The time with chunks on offer, minus the time with none.
+    /// The time during which chunks were on offer, minus the time during which none were.
     ///
-    /// It is subtracted from the delay for missing data. A chunk's own wait would not do: under
-    /// `--max-parallel` each waits only briefly, and the array would never leave its first nodes.
+    /// It shortens the delay for missing data, so that the array spreads to more nodes. A single
+    /// chunk's wait would be too short for that under `--max-parallel`.
     private(set) var backlogTime = Duration.zero
     private var lastRefill: (time: Instant, hadOffers: Bool)?
 
@@ -51,7 +51,7 @@ struct ChunkWindow: Sendable {
         return offered.remove(number)
     }
 
-    /// Sets a chunk aside, and offers it again if no row comes: its holder may have crashed.
+    /// Defers a chunk; it is offered again if no row arrives, as its holder may have crashed.
     mutating func setAside(_ number: Int, at now: Instant) {
         offered.remove(number)
         guard number < cursor, deferred.insert(number),
@@ -135,7 +135,7 @@ struct ChunkWindow: Sendable {
         if now - newer.time >= Self.markInterval { marks = (newer, mark) }
     }
 
-    /// How long a chunk has been claimable; 0 if it is new, so that idle nodes do not all race.
+    /// How long a chunk has been claimable; 0 if new, so idle nodes don't all claim it at once.
     private func waited(_ number: Int, _ isPrompt: Bool, at now: Instant) -> Duration {
         let mark = marks.flatMap { [$0.older, $0.newer].first { number < $0.end } }
         return max(mark.map { now - $0.time } ?? .zero, isPrompt ? Self.markInterval : .zero)

@@ -16,7 +16,7 @@ struct StartFailures: Sendable {
     private var lastStart: Instant?
     /// When a chunk was first seen to lack the image, after `lastStart`.
     ///
-    /// Summing backoffs may overstate the wait: a holder with a stale table chooses a shorter one.
+    /// The sum of backoffs may overstate the wait, as a holder with a stale table backs off less.
     private var imageLackedSince: Instant?
     private var finding: (reason: OutcomeReason, until: Instant)?
 

@@ -18,12 +18,13 @@ package struct TaskArrays: Sendable {
     static let stepInterval: Duration = .milliseconds(1)
     /// How many chunks an array offers for each reachable node, up to the stealer's own window.
     ///
-    /// Enough for nodes to pick different chunks. A later task queues only behind these offers.
+    /// This lets nodes pick different chunks, while later tasks wait behind only a few.
     private static let offersPerNode = 8
     /// The most chunks that all arrays offer together, not counting each array's first.
     static let offersMax = 2_048
-    /// At this many uncollected closed rows, no new chunk is offered; at twice as many, stopping
-    /// chunks pauses too.
+    /// New chunks are not offered once this many closed rows await collection.
+    ///
+    /// At twice as many, closing stopped chunks pauses too.
     static let spentRowsMax = 16_384
 
     private let node: NodeID
@@ -31,7 +32,7 @@ package struct TaskArrays: Sendable {
     private let inputsWait: Duration
     private var tracked: [TaskID: TrackedArray] = [:]
     private var index = ArrayIndex()
-    /// The arrays that need a step: now, once there is room, or at a deadline.
+    /// The arrays that need a step now.
     private var ready = WorkQueue()
     private var waitingToBegin = WorkQueue()
     private var waitingToClose = WorkQueue()
@@ -149,9 +150,9 @@ package struct TaskArrays: Sendable {
         return .closeChunk(chunk, outcome, token: token, wall: wall)
     }
 
-    /// The lock has collected a task; returns what the table is to write.
+    /// Handles the lock's collection of a task; returns what the table is to write.
     ///
-    /// That says nothing about a chunk's result, which only the array's summary can bring.
+    /// A collected chunk's result stays unknown until the array's summary arrives.
     package mutating func collectedInLock(_ task: TaskID, wall: WallTime, at now: Instant)
         -> TableEvent
     {
@@ -335,7 +336,7 @@ package struct TaskArrays: Sendable {
         return wasOffered == true ? [.scheduler(.withdrawn(row.id))] : []
     }
 
-    /// An array's share of the offers; at least one, so that blocked arrays starve no other.
+    /// How many chunks an array may offer; at least one, even if others fill `offersMax`.
     private func windowCount(of id: TaskID, nodeCount: Int) -> Int {
         let share = Self.offersMax / max(index.offering.count, 1)
         let left = Self.offersMax - index.offers.count + (tracked[id]?.offeredCount ?? 0)

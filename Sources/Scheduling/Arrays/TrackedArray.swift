@@ -3,7 +3,7 @@ import Table
 
 /// One array as a node sees it: its progress, whether it is stopped, and what the node does next.
 package struct TrackedArray: Sendable {
-    /// After a chunk shorter than this, the next skips the steal delay, which would dominate.
+    /// After a chunk this short, the next skips the steal delay, which would waste too much time.
     private static let shortRun: Duration = .seconds(1)
 
     let names: PartNames
@@ -86,7 +86,7 @@ package struct TrackedArray: Sendable {
         return window.remove(number)
     }
 
-    /// A chunk's row was collected, which says nothing about its result.
+    /// Forgets a chunk's collected row; this does not imply any result.
     mutating func rowRemoved(_ number: Int, at now: Instant) {
         guard !progress.closed.contains(number) else { return }
         progress.setOpenRow(number, to: nil)
@@ -159,7 +159,7 @@ package struct TrackedArray: Sendable {
     /// Whether any chunk is still open and has no row.
     var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
 
-    /// Whether the array is open, and a chunk has started; members can be canceled before that.
+    /// Whether the array is open and a chunk has started; a canceled member is not a start.
     package var isRunning: Bool {
         outcome == nil && (started != nil || progress.finished.count > progress.canceled.count)
     }
@@ -176,7 +176,7 @@ package struct TrackedArray: Sendable {
 
     /// Whether this node starts no more chunks, and closes them instead.
     ///
-    /// One stopped chunk is enough: the cancel flag may have been lost with the node that set it.
+    /// Any stopped chunk stops the array, as its cancel flag may be lost with the node that set it.
     var isStopped: Bool {
         isCanceled || hasTooManyFailures || orphanedOutcome != nil || outcome != nil
             || progress.hasStoppedChunks && !mutation.isOn(.countsStoppedChunks)
@@ -237,8 +237,8 @@ package struct TrackedArray: Sendable {
 
     /// Looks for the reason why another node stopped chunks; returns whether to close the array.
     ///
-    /// That node may have found a parent collected, although this node saw the parent end. The
-    /// array must then fail, and not be closed as canceled while that update is in transit.
+    /// That node may have seen a parent collected too early, which must fail the array. So wait for
+    /// that update, rather than close the array as canceled.
     private mutating func findCause(
         _ context: ArrayContext, _ table: TaskTable, into step: inout ArrayStep
     ) -> Bool {

@@ -13,13 +13,13 @@ package enum ClockUser: CaseIterable, Sendable {
 ///
 /// Each component has one alarm. Peers are polled only while an alarm is set.
 package struct ClockAgreement: Sendable {
-    /// The time between polls while the clocks agree: two in a row may be lost.
+    /// The time between polls while the clocks agree; a reading outlasts two lost polls.
     static let pollInterval: Duration = .seconds(18)
     /// The first poll interval while clocks disagree; it doubles up to `pollInterval`.
     private static let retryMin: Duration = .milliseconds(250)
     /// Answers with a longer round trip are ignored as too imprecise.
     private static let roundTripMax: Duration = .seconds(3)
-    /// How long clocks must differ before the operator is warned: time servers step them one by one.
+    /// How long clocks must differ before a warning, since NTP corrects nodes at different times.
     static let warningDelay: Duration = .seconds(10)
     private static let warningInterval: Duration = .seconds(3_600)
 
@@ -123,8 +123,8 @@ package struct ClockAgreement: Sendable {
 
     /// Like `reached(own:at:)`, but `nil` until the clocks have been read after `start`.
     ///
-    /// A reading is dated at its arrival, so it lags if this node was frozen while it was queued. A
-    /// reading taken after `start` shows at least the time of `start`.
+    /// Older readings may lag: each is dated on arrival, which is late if this node was frozen. One
+    /// taken after `start` shows at least the time of `start`.
     func reached(since start: Instant, own: WallTime, at now: Instant) -> WallTime? {
         guard let time = reached(own: own, at: now) else { return nil }
         guard !mutation.isOn(.trustsOldClockReadings) else { return time }

@@ -18,7 +18,7 @@ package struct ClockPanel: Equatable, Sendable {
     let hasOtherMembers: Bool
     /// Whether the node has just started, and has enough other members to outvote its clock.
     ///
-    /// That is when a clock is most likely wrong, and when peers are most likely just not reached yet.
+    /// Its clock is then least reliable, and unreachable peers are probably just not connected yet.
     package var awaitsPeers = false
 }
 

@@ -72,7 +72,7 @@ package struct ClockReadings: Sendable {
 
     /// Whether all other members are unreachable.
     ///
-    /// In a two-node cluster, the only voter then still runs tasks. It keeps its last reading while
-    /// cut off, so that a wrong clock is not trusted just because the peer is gone.
+    /// The node then keeps its last readings, so that losing its peer does not make it trust a
+    /// wrong clock. This matters in a two-node cluster, whose only voter still runs tasks.
     var isCutOff: Bool { panel.map { $0.peers.isEmpty && $0.hasOtherMembers } ?? false }
 }

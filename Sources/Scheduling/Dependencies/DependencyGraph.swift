@@ -2,9 +2,9 @@ import Execution
 import Model
 import Table
 
-/// The verdict of every open task and array that has dependencies, kept up with the table.
+/// Tracks whether each open task or array with dependencies may start.
 ///
-/// Only starts and committed outcomes count, so a node that knows less starts a task later, never
+/// Only starts and committed outcomes count, so a stale table can delay a task but never start it
 /// wrongly. Each edge is decided once, whatever the number of parents or dependents.
 struct DependencyGraph: Sendable {
     /// What a change of the table has caused.

@@ -21,7 +21,7 @@ enum DependencyVerdict: Hashable, Sendable {
 }
 
 extension TaskOutcome {
-    /// Whether an unmet dependency canceled the array; no other array cancel has a reason text.
+    /// Whether an unmet dependency canceled the array; only such a cancel has a reason text.
     var isOfUnrunnableArray: Bool { kind == .canceled && reason.hasText }
 
     /// The outcome of a task whose parent's outcome does not meet the dependency.

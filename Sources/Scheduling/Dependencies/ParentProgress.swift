@@ -11,7 +11,7 @@ struct ParentProgress {
         guard let array = parent.spec.array, parent.outcome == nil else {
             return Self.hasStarted(parent)
         }
-        // Chunks start in rising order, so the last one nearly always decides.
+        // Check from the end: chunks start in order, so the last is most likely unstarted.
         var end = array.chunkCount
         for run in parent.summary.runs.reversed() {
             guard haveStarted(run.chunks.upperBound + 1..<end) else { return false }
@@ -51,7 +51,7 @@ struct ParentProgress {
 }
 
 extension TaskSpec {
-    /// A chunk's outcome if the parent's matching member did not succeed; `nil` if it may run.
+    /// The outcome that cancels a chunk whose matching parent member did not succeed; else `nil`.
     func unmetMemberCondition(_ table: TaskTable) -> TaskOutcome? {
         for dependency in dependencies where dependency.condition == .member {
             guard let index = chunk?.indices.first else { return nil }

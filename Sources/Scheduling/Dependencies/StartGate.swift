@@ -31,8 +31,8 @@ package struct StartGate: Sendable {
     private static let closeWaitMax: Duration = .seconds(120)
     /// The extra delay before closing a dependent of a collected parent.
     ///
-    /// Repair sends `collected` before records, so the dependent's own close is probably on its
-    /// way. If that close arrives even later, the lock's reply contains it.
+    /// The dependent may be closed already, since anti-entropy sends collections before records. If
+    /// its close arrives after this delay, the lock's reply contains it.
     static let collectedWait: Duration = .seconds(5)
     /// How often to check whether parents that this node never had were collected.
     private static let unknownInterval: Duration = .seconds(1)
@@ -167,7 +167,7 @@ package struct StartGate: Sendable {
 
     /// Whether the scheduler may claim a task, to run it or to close it.
     ///
-    /// While a bulk cancel's hold lasts, closing its tasks is left to the node that accepted it.
+    /// During a bulk cancel's hold, only the node that accepted the cancel closes its tasks.
     func mayOffer(_ record: TaskRecord) -> Bool {
         guard holdsBack(record) else { return true }
         return record.state.isTerminal || record.isCancelRequested && !holds.contains(record)
@@ -195,7 +195,7 @@ package struct StartGate: Sendable {
         }
         for task in changes.decided {
             if let cause = graph.cause(of: task) {
-                // One node closes a whole chain, in order and in full batches.
+                // Rank nodes by `cause`, so that one node closes the whole chain, in full batches.
                 var wait = min(StartGate.closeWait * ring.place(for: cause), StartGate.closeWaitMax)
                 if table.record(cause) == nil { wait += StartGate.collectedWait }
                 closes.add(task, due: now + wait)
@@ -217,7 +217,7 @@ package struct StartGate: Sendable {
         let verdict = graph.verdict(of: record.id)
         var outcome = verdict.outcome
         if record.spec.array != nil {
-            // An array whose chunks may have started elsewhere is stopped chunk by chunk.
+            // Close an array here only if no chunk can have started; else its chunks are stopped.
             guard case .never = verdict else { return .forget }
         } else if !record.kind.standsForItself {
             outcome = RankCloser.outcome
@@ -225,7 +225,7 @@ package struct StartGate: Sendable {
             outcome = TaskOutcome(kind: .canceled)
         }
         guard let outcome else { return .forget }
-        // Do not override a reported end, or a reachable holder, which will report one.
+        // Wait if the task has a reported end, or a reachable holder that will report one.
         if record.state != .queued, let holder = record.latestAttempt?.node,
             record.state.isTerminal || holder == membership.id || membership.isReachable(holder)
         {

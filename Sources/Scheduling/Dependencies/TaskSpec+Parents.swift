@@ -31,10 +31,10 @@ extension TaskSpec {
         return spec
     }
 
-    /// Whether dependents may use a failed task's files; jobs expect that, as in a shared folder.
+    /// Whether dependents may use the task's files after it fails, as Slurm jobs expect.
     fileprivate var leavesFilesOnFailure: Bool { checkpoint != nil || isSupervisedJob }
 
-    /// Throws unless both arrays have one member per chunk: chunks start and end as a whole.
+    /// Throws unless both arrays have one member per chunk, since members can't start singly.
     private func checkMembersMatch(_ parent: TaskRecord) throws(Refusal) {
         guard array?.chunkSize != 1 || parent.spec.array?.chunkSize != 1 else { return }
         throw Refusal(

@@ -60,7 +60,7 @@ package struct LimitLedger: Sendable {
 
     /// Updates the usage after a record changed or was collected.
     ///
-    /// The allowance that a task frees goes first to its own node, then to the others rank by rank.
+    /// A task's own node stops counting it at once when it ends, and other nodes later, by rank.
     /// Otherwise every idle node would ask for the submitter's next task at once.
     mutating func taskChanged(
         _ task: TaskID, _ record: TaskRecord?, _ ring: CandidateRing, at now: Instant

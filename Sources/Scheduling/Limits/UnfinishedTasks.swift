@@ -4,7 +4,7 @@ import Table
 
 /// Counts each submitter's tasks that have neither ended nor been canceled.
 ///
-/// An array counts as its members that have not ended, and a schedule as one task beside its runs.
+/// An array counts once per unfinished member. A schedule counts once, and so does each run.
 struct UnfinishedTasks: Sendable {
     private struct Account {
         var tasks: Set<TaskID> = []

@@ -1,16 +1,16 @@
 import Model
 
 extension StealPolicy {
-    /// The fullest node that has room comes first.
+    /// A policy that prefers the fullest node with room.
     package static func binPacking(_ tuning: StealTuning = .standard) -> StealPolicy {
         StealPolicy("binPacking", BinPackingWait(tuning: tuning))
     }
 }
 
-/// A wait that grows with what would be left free: the fullest node that has room comes first, so
-/// that whole nodes stay free for large tasks, or can be switched off.
+/// A wait that grows with the capacity left free, so that the fullest node with room asks first.
 ///
-/// Source: best fit; Johnson, "Near-Optimal Bin Packing Algorithms" (1973).
+/// Whole nodes then stay free for large tasks, or can be switched off. Source: best fit; Johnson,
+/// "Near-Optimal Bin Packing Algorithms" (1973).
 struct BinPackingWait: StealRule {
     /// The wait's parameters; the rank delay is unused, since the fullest node may have any rank.
     var tuning: StealTuning

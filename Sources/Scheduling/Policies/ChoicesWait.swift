@@ -9,8 +9,7 @@ extension StealPolicy {
     }
 }
 
-/// Only `d` candidates per task wait in proportion to their load; the others wait for `late` on
-/// top of it.
+/// A wait in proportion to the load, plus `late` for all but a task's `d` candidate nodes.
 ///
 /// Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (1996).
 struct ChoicesWait: StealRule {

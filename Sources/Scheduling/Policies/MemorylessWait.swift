@@ -7,7 +7,7 @@ extension StealPolicy {
     }
 }
 
-/// An exponentially distributed wait, whatever the load, so that races have a closed form.
+/// An exponentially distributed wait that ignores load, so that contention is easy to compute.
 ///
 /// With n contenders, mean D and claim latency L, 1 + (n − 1)(1 − e^(−L/D)) of them ask the lock:
 /// about twice as many as with uniform waits of the same mean.

@@ -42,7 +42,6 @@ struct ProportionalWait: StealRule {
     }
 
     var tuning: StealTuning
-    /// How the wait grows.
     var shape: Shape
 
     var candidates: UInt32? { tuning.candidates }

@@ -9,7 +9,7 @@ extension StealPolicy {
 
 /// A wait that grows with the number of tasks per core, whatever they reserve.
 ///
-/// Losing a node then costs the fewest tasks, and real use is not guessed from reservations.
+/// Losing a node then costs the fewest tasks, and wrong reservations do not skew placement.
 struct SpreadWait: StealRule {
     /// The wait's parameters: the wait approaches `slope`, and is half of it at one task per core.
     var tuning: StealTuning

@@ -2,11 +2,11 @@ import Execution
 import Model
 import Table
 
-/// Decides at one instant whether a waiting task may stop preemptible tasks of this node, and which.
+/// Decides which preemptible tasks of this node, if any, a waiting task may stop.
 ///
-/// Priorities count as they were submitted: with ageing, a victim would rise above its preemptor.
+/// Ageing is ignored, or a victim's priority would rise above its preemptor's.
 struct PreemptionRules {
-    /// What a submitter holds in the cluster, without programs that have exited.
+    /// What a submitter holds in the cluster, excluding exited tasks.
     private struct Allocation {
         var resources = Resources.zero
         /// Whether a claim of the submitter has not started, and so may be waiting for victims.
@@ -23,7 +23,7 @@ struct PreemptionRules {
     /// See `PreemptionTiming.runTimeMin`.
     let runTimeMin: Duration
     let recent: RecentPreemptions
-    /// Preemptions after this time may not be reversed; see `PreemptionTiming.truce`.
+    /// A submitter preempted after this time may not preempt back; see `PreemptionTiming.truce`.
     let truceStart: WallTime
     let mutation: NodeMutation?
 
@@ -58,7 +58,7 @@ struct PreemptionRules {
             guard victim.ground == .share, let all = held[victim.key.submitter] else { return true }
             let before = chosen.filter { $0.key.submitter == victim.key.submitter }
                 .reduce(all) { $0.left(after: $1.reserved) }
-            // The second condition keeps the victim's submitter from taking the room back.
+            // Don't leave the victim's submitter the smaller share, or it would preempt back.
             return ownShare < before.dominantShare(of: capacity)
                 && ownShare <= before.left(after: victim.reserved).dominantShare(of: capacity)
                 || mutation.isOn(.preemptsWithoutShares)
@@ -96,7 +96,7 @@ struct PreemptionRules {
         }
     }
 
-    /// The containers of `key`'s priority whose submitters have a larger share than its submitter.
+    /// The containers of equal priority whose submitters have a larger share than `key`'s.
     func rivals(of key: QueueKey) -> [Victim] {
         let share = holders.shares.share(of: key.submitter)
         return running.filter {

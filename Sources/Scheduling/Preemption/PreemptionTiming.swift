@@ -2,7 +2,7 @@
 package struct PreemptionTiming: Hashable, Sendable {
     /// How long tasks of equal priority may overtake a waiting task before room is kept for it.
     package var roomWait = PassedTask.lead
-    /// The wait before a task preempts by priority, after any node with room would have claimed it.
+    /// How long a task waits, beyond the longest steal delay, before it preempts by priority.
     package var priorityWait: Duration = .seconds(2)
     /// How long preemption waits for a peer that seems to have room, but may be unable to use it.
     package var peerWait: Duration = .seconds(30)
@@ -10,7 +10,7 @@ package struct PreemptionTiming: Hashable, Sendable {
     package var shareWait: Duration = .seconds(60)
     /// How long a task runs before it may be preempted by dominant share.
     package var runTimeMin: Duration = .seconds(600)
-    /// How long a submitter preempted by another of equal priority may not preempt it back.
+    /// How long after a preemption at equal priority the victim's submitter may not preempt back.
     package var truce: Duration = .seconds(900)
     /// How often a node compares shares again, since they change on other nodes.
     package var shareInterval: Duration = .seconds(10)

@@ -8,7 +8,7 @@ import Table
 /// Nothing is stopped here. After the lock's grant the victims are chosen afresh, and go to the
 /// `ContainerSupervisor` with the claim.
 struct Preemptor: Sendable {
-    /// Kept room that a preemptible task was started in.
+    /// A record that a preemptible task was started in room kept for another task.
     struct Loan: Sendable {
         /// The queue key of the task that the room was kept for.
         let key: QueueKey
@@ -31,7 +31,7 @@ struct Preemptor: Sendable {
     private var request: Request?
     /// The earliest next search for a preemptor, unless room is freed.
     private var nextLook = Instant.zero
-    /// Pauses preemption by share: another node just won such a claim, and the table may lag.
+    /// Preemption by share pauses until then after a lost claim, so the table can catch up.
     private var sharePauseEnd = Instant.zero
     /// When a task may be able to preempt although nothing happens on this node.
     private(set) var nextDeadline: Instant?
@@ -102,7 +102,7 @@ struct Preemptor: Sendable {
         return nextDeadline == nil
     }
 
-    /// Finds a task worth preempting for; `priorityMin` is the top priority that already fits.
+    /// Finds a task to preempt for; `priorityMin` is the highest priority of the tasks that fit.
     mutating func look(
         _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, hold: RankPlan.Hold?,
         _ arrays: TaskArrays, _ failures: QuickFailures, _ membership: Membership, at now: Instant
@@ -158,7 +158,7 @@ struct Preemptor: Sendable {
     ) -> [Request] {
         let (stealer, key) = (rules.stealer, rules.stealer.queue.keys[line])
         guard let freed = rules.freeable(for: key) else { return [] }
-        // Poll: shares and truces decide whether lent room can be reclaimed, and change silently.
+        // Poll: no event reports the share or truce changes that let a task reclaim its room.
         if borrowers.values.contains(where: { $0.key == key }) {
             nextDeadline.bringForward(to: now + timing.shareInterval)
         }

@@ -27,7 +27,7 @@ struct Victim {
 
 /// Picks the fewest victims that make room; ties go to the lowest priority, then the youngest.
 ///
-/// The choice is greedy, which is exact when one resource is short, and has no needless victims.
+/// The greedy choice has no needless victims, and is optimal if only one resource is short.
 struct VictimChoice {
     /// What the waiting task needs.
     let demand: Resources

@@ -2,9 +2,9 @@ import Model
 
 /// Measures for how long a submitter, or one of its queues, has been passed over.
 ///
-/// A task's own age would not do: an old backlog would outrank every new task. Nor would time
-/// alone: while long tasks fill the cluster, nobody is passed over. So ageing counts steps since
-/// the last claim, and a step takes both some time and some claims.
+/// Age is counted in steps since its last claim, so that an old backlog cannot outrank every new
+/// task. A step needs both time and claims by others, since nobody is passed over while long tasks
+/// fill the cluster.
 struct Ageing: Sendable {
     /// One queue of a submitter, or all its queues if `priority` is `nil`.
     private struct Subject: Hashable, Sendable {
@@ -17,7 +17,7 @@ struct Ageing: Sendable {
     private var claimsInStep = 0
     /// Each subject's last claim time, in two generations so that old entries are evicted.
     ///
-    /// An evicted submitter ages from its oldest task, and gains one early start at most.
+    /// Without an entry, age counts from the oldest task, so at most one task starts too early.
     private var served: [Subject: Instant] = [:]
     private var servedEarlier: [Subject: Instant] = [:]
 
@@ -25,7 +25,7 @@ struct Ageing: Sendable {
     static let stepDuration: Duration = .seconds(60)
     /// The minimum number of claims in the cluster per ageing step.
     static let stepClaimCount = 16
-    /// After this many steps at the highest waiting priority, a submitter goes first whatever its share.
+    /// After this many steps at the top priority, a submitter goes first regardless of its share.
     static let starvationSteps = 30
     /// Enough steps to rise from the lowest priority past the highest.
     private static let stepsMax = TaskSpec.priorities.count + starvationSteps
@@ -61,7 +61,7 @@ struct Ageing: Sendable {
 
     /// A queue's priority after ageing, when the highest waiting priority is `top`.
     ///
-    /// Ageing stops at `top`, where shares decide; only starvation goes beyond it.
+    /// The result is capped at `top`, and exceeds it only after `starvationSteps` more steps.
     static func level(of priority: Int32, age: Int, top: Int32) -> Int {
         let aged = Int(priority) + age
         let limit = Int(top) + (aged >= Int(top) + starvationSteps ? 1 : 0)

@@ -1,10 +1,10 @@
 import Model
 import Table
 
-/// How many other nodes are choosing a task at about the same time, unseen by this one.
+/// Estimates how many other nodes are choosing a task at the same time as this one.
 ///
-/// They all have the same shares, and so the same preference. On a few nodes that does no harm. On a
-/// thousand, they would all ask for one new task, or all serve one submitter.
+/// All nodes see the same shares, and so prefer the same task. In a large cluster they would all
+/// ask for one new task, or all serve one submitter.
 struct Contention: Sendable {
     /// For how long a claim is taken to be unknown to others: half the policy's rank delay.
     private let span: Duration
@@ -32,9 +32,8 @@ struct Contention: Sendable {
 
     /// Whether the node at ring position `place` may claim a task before its steal delay is over.
     ///
-    /// More nodes may do so the longer the task has `waited`, and fewer with more `rivals` or a
-    /// larger `earlyFraction`. With `displacesLarger`, a node first waits for the first-rank nodes,
-    /// whose leftover room may be enough.
+    /// More nodes may as `waited` grows, and fewer as `rivals` or `earlyFraction` grow. If the task
+    /// `displacesLarger` ones, first-rank nodes get time to fit it into their leftover room.
     func admits(place: Int, waited: Duration, earlyFraction: Double, displacesLarger: Bool) -> Bool
     {
         guard place >= firstRankCount, span > .zero else { return true }

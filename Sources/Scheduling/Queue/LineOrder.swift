@@ -28,7 +28,7 @@ struct LineOrder: Sendable {
         var share: Double
         /// See `Contention.unseenShare`.
         let unseenShare: Double
-        /// Breaks ties between shares, which are all zero when a cluster's only slot is free.
+        /// The submitter's last claim time; breaks ties, as when all shares are zero.
         var lastClaim: Instant
         var age = 0
     }
@@ -125,7 +125,7 @@ struct LineOrder: Sendable {
         kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
-    /// The aged priority of queue `key` if it precedes `next`, even if it does not fit; else `nil`.
+    /// The aged priority of queue `key` if it would be served before `next` given room; else `nil`.
     func level(of key: QueueKey, waitingSince since: Instant, before next: Entry) -> Int? {
         let top = topPriority
         let lineAge = shares.ageing.age(
@@ -178,7 +178,7 @@ struct LineOrder: Sendable {
             let account = entries[begin].account
             let own = entries[begin...].prefix { $0.account == account }.indices
             let submitter = accounts[account].submitter
-            // Age by the top-priority queue: an old low-priority task must not age a new one.
+            // Age by the top-priority queue, so an old low-priority task can't boost a new one.
             let age = shares.ageing.age(of: submitter, waitingSince: entries[begin].since)
             accounts[account].age = age
             for index in own.dropFirst() {

@@ -2,7 +2,7 @@ import Model
 
 /// The smallest requests in a group of tasks: if none of them fits, no task of the group does.
 ///
-/// One minimum per resource is too weak: for a GPU task and a licence task, both are zero.
+/// A minimum per resource would not do: it is zero if one task needs a GPU and another a licence.
 struct SizeFloor: Equatable, Sendable {
     private var sizes: [Resources] = []
 

@@ -2,9 +2,8 @@ import Model
 
 /// The claimable tasks of one submitter and priority, in the order in which this node saw them.
 ///
-/// Order is kept in an append-only array with holes, so that adding and removing cost O(1) on
-/// average, however long the backlog is. A postponed task keeps its place and hides no other one;
-/// nor does a task that does not fit, which `SizeIndex` skips.
+/// They are kept in an append-only array with holes, so adding and removing cost O(1) on average.
+/// Tasks that are postponed or do not fit keep their place, but searches skip them.
 struct StealQueue: Sendable {
     /// What the node knows about a candidate.
     struct Candidate: Sendable {
@@ -17,13 +16,13 @@ struct StealQueue: Sendable {
         fileprivate(set) var notBefore: Instant
         /// The task's fixed random state, so that recomputing its wait gives the same draws.
         let generator: SeededGenerator
-        /// Whether another node holds the task, such as an absent node that the task waits for.
+        /// Whether another node, perhaps an absent one, holds the task.
         ///
-        /// Keeping room is useless then. The task is offered again when it is released.
+        /// No room is kept for a held task. It is offered again when it is released.
         fileprivate(set) var isHeld = false
         /// Whether the task is a chunk from an array's window.
         ///
-        /// Even nodes of equal rank then prefer different chunks, so not all ask for the first.
+        /// Each node orders chunks slightly differently, so that not all ask for the first.
         fileprivate(set) var isChunk = false
         /// Whether the task is postponed, and so hidden from searches.
         fileprivate(set) var isBackingOff = false
@@ -50,7 +49,7 @@ struct StealQueue: Sendable {
         var end: Instant
     }
 
-    /// The candidates; holes are flagged, not `nil`: reading an optional's field copies it whole.
+    /// The candidates; holes use a flag, since reading a field of an optional copies all of it.
     private var order: [Candidate] = []
     /// Where each candidate stands in `order`.
     private var positions: [TaskID: Int] = [:]
@@ -68,7 +67,7 @@ struct StealQueue: Sendable {
     static let windowCount = 256
     /// How many entries of `order` form a block, which is skipped whole if none can fit.
     static let blockCount = 32
-    /// The age penalty of a task for each rank that this node is behind its first candidate.
+    /// How much younger a task counts for each rank that this node is behind its first candidate.
     ///
     /// If rank always outweighed age, a task whose first candidates are gone or full would starve.
     static let rankAge: Duration = .seconds(1)
@@ -184,8 +183,8 @@ struct StealQueue: Sendable {
     /// Stops after `windowCount` of them, or when `visit` returns `false`. Candidates for which
     /// `isPassed` is true are counted but not visited, which saves copying them.
     ///
-    /// Also stops where the candidates together use up the allowance. So nodes compete for the same
-    /// few tasks, and the lock keeps them within the limit.
+    /// Also stops once the candidates use up the submitter's allowance. All nodes then compete for
+    /// the same few tasks, so together they cannot exceed the limit.
     func scanWindow(
         fitting room: Resources, except isPassed: (TaskID, Instant) -> Bool = { _, _ in false },
         _ visit: (Candidate) -> Bool

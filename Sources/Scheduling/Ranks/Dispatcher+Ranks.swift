@@ -37,7 +37,7 @@ extension Dispatcher {
     /// Whether `planRanks` may have anything to do.
     package var needsPlan: Bool { scheduler.rankTurn.hasWork }
 
-    /// Keeps a multi-node task in the plan until its roster is placed; `offer` handles queued ones.
+    /// Keeps a claimed multi-node task in the plan while it gathers; `offer` adds queued ones.
     mutating func trackWait(of task: TaskID, _ record: TaskRecord?) {
         guard let record else { return scheduler.set(task, waiting: nil) }
         guard record.needsPlan, record.state != .queued || record.isCancelRequested else { return }

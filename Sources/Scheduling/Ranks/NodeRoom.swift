@@ -14,7 +14,7 @@ struct NodeRoom {
     private let taken: Resources
     /// The single-node task for which the node keeps room.
     var favored: TaskRecord?
-    /// A demand that the node announced it can't fit, whatever the table shows.
+    /// A demand that the node has announced it can't fit, although the table may show room.
     var lacks: Resources?
     /// The resources that the plan has assigned on the node so far.
     var dealt = Resources.zero
@@ -54,8 +54,8 @@ struct NodeRoom {
     ) -> RoomForecast? {
         let (others, victims) = (held.filter { $0.listedID != task.id }, victims(of: precedence))
         let isShort = !hasRoom && favored == nil && fits(demand, without: victims.keys)
-        // The table shows room that the node lacks, so any task there may exceed its reservation.
-        // If all of them are victims, the cause is outside the cluster.
+        // If the table shows room that the node lacks, any task there may be overusing. If all of
+        // them are victims, a program outside Magpie uses the room, so it may never be free.
         if isShort, others.count == victims.count { return nil }
         return RoomForecast(
             for: demand, among: others, behind: hasRoom ? nil : favored,

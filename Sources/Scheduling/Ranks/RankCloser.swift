@@ -1,11 +1,11 @@
 import Model
 import Table
 
-/// Closes the ranks of tasks that have ended, and not before: a later attempt needs them open.
+/// Closes a task's ranks once the task has ended; until then, a retry may need them.
 struct RankCloser: Sendable {
     /// The placeholder outcome of every rank; the real results are in its attempt rows.
     static let outcome = TaskOutcome(kind: .canceled, reason: "its task has ended")
-    /// How long a rank waits for its task's record, which may be lost with the disks that had it.
+    /// How long a rank waits for its task's record, which a disk failure may have lost.
     static let orphanWait = TableConfiguration.stallWait
 
     /// The open ranks whose task is not in the table, and since when.

@@ -37,7 +37,7 @@ enum RankFollower {
         return allocation.isCreated && mayStart ? .rank(id, .start) : nil
     }
 
-    /// Stops all ranks if this node stops one: a checkpoint on the stop signal may need them all.
+    /// Stops all ranks if this node stops one, since a final checkpoint may need every rank.
     static func announcement(of allocation: Allocation, _ context: RankContext) -> Action? {
         guard allocation.endCause == .drained || allocation.endCause == .handedBack,
             let task = allocation.spec.owningTask, var roster = context.table.record(task)?.roster,

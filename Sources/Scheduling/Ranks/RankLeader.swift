@@ -7,11 +7,11 @@ import Table
 ///
 /// All durable state is in the table, so a restarted daemon continues from there.
 struct RankLeader: Sendable {
-    /// How long rank 0 keeps gathering without enough room, in case a rival releases its claims.
+    /// How long rank 0 keeps gathering without room, in case another task releases its claims.
     static let patience: Duration = .milliseconds(500)
     /// How long the other nodes have to claim their ranks, beside their delay for missing data.
     static let claimTime: Duration = .seconds(4)
-    /// The most times that the gathering timeout doubles, for a slow cluster.
+    /// How often the gathering timeout may double, to allow for a slow cluster.
     static let doublingsMax: UInt8 = 3
 
     /// How long the first gathering may take.
@@ -175,7 +175,7 @@ struct RankLeader: Sendable {
         if ends.isBroken || endsOthers || zero.endCause != nil {
             return [zero.announce(roster, as: .stopping)]
         }
-        // Start the others only once rank 0 runs: a daemon restart kills unstarted containers.
+        // Start other ranks only once rank 0 runs, as a daemon restart would kill it until then.
         guard roster.stage == .placed, zero.phase == .running || exit != nil, isLeaseHeld
         else { return [] }
         roster.overdueCount = 0

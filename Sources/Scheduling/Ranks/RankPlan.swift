@@ -3,7 +3,7 @@ import Gossip
 package import Model
 import Table
 
-/// Where multi-node tasks start or have room kept, and this node's part in that.
+/// The nodes on which multi-node tasks start or get room kept, and this node's part in the plan.
 package struct RankPlan: Sendable {
     /// The plan's status of one waiting task.
     package struct Outlook: Sendable {
@@ -13,7 +13,7 @@ package struct RankPlan: Sendable {
         package var reservation: RoomReservation?
         /// The earlier task that has taken the nodes this task needs.
         package var rival: TaskID?
-        /// On how many nodes the task can ever get room, if those are too few.
+        /// How many nodes could ever have room for a rank; `nil` if enough could.
         package var possibleCount: Int?
         /// Whether submitters with a much smaller share may take the task's room.
         package var yieldsToShares = false
@@ -98,7 +98,7 @@ extension RankPlan {
             planner.add(task, keptSince: since, context, preemptor)
         }
         self = planner.finish()
-        // Skip ranks whose outputs are still being copied: the lock would regrant the old token.
+        // Skip ranks still copying outputs here: the lock would grant their old token again.
         offers.removeAll { offer in
             supervisor.liveRanks.contains { $0.spec.owningTask ?? $0.id.task == offer.task }
                 || !supervisor.claims { $0.id.task == offer.rank }.isEmpty

@@ -59,7 +59,7 @@ struct RankPlanner {
         plan.cost = nodes.reduce(0) { $0 + $1.held.count }
     }
 
-    /// Adds the next task by priority, time and ID; it gets nodes that no earlier task could use.
+    /// Plans the next task in queue order, on the nodes that no earlier task could use.
     mutating func add(
         _ task: TaskRecord, keptSince: Instant?, _ context: RankContext, _ preemptor: Preemptor
     ) {
@@ -223,7 +223,7 @@ struct RankPlanner {
             return beside
         }
         found.startDeadline = hold.room.startDeadline(of: waiter.task.spec)
-        // Set-up time is required only before the first rank is claimed.
+        // Allow for set-up time only if no rank has been claimed yet.
         let setUp = waiter.nodes.isEmpty ? Backfill.setUpTime(onSeveralNodes: waiter.task) : .zero
         let isInTime = found.startDeadline.map { now + setUp <= $0 } == true
         return isInTime && found.victims.isEmpty ? found : nil
@@ -269,7 +269,7 @@ struct RankPlanner {
 
     private func isOwn(_ index: Int) -> Bool { nodes[index].member.id == keepers.membership.id }
 
-    /// Whether a node can run a task; if this node can't, only confirmed peers count.
+    /// Whether a node can run a task; if this node can't, a peer must be confirmed to be able to.
     ///
     /// Otherwise the plan could keep room for a task that no node ever claims.
     private func isAble(_ index: Int, _ spec: TaskSpec) -> Bool {
@@ -279,7 +279,7 @@ struct RankPlanner {
                 || !isOwn(index) && Eligibility.isConfirmed(spec, on: member.metadata))
     }
 
-    /// The single-node task that keeps its room despite `waiter`; for peers, judged by priority.
+    /// The single-node task whose kept room `waiter` may not take; on peers, only priority counts.
     private func favored(before waiter: Waiter, on index: Int) -> TaskRecord? {
         guard !isOwn(index) else {
             return own.favored.flatMap {

@@ -54,7 +54,7 @@ struct RankPrecedence: Sendable {
     /// Whether a single-node task goes first; `since` is when this node was offered it.
     func follows(_ other: TaskRecord, since: Instant, countsAgeing: Bool = false) -> Bool {
         let line = QueueKey(other.spec)
-        // Chunks and further attempts join the queue at its end.
+        // A chunk or a retry waits from when it was offered, not from its submission.
         let isFresh = other.kind.owner == nil && other.spec.chunk == nil && other.attempts.isEmpty
         let since = isFresh ? instant(of: other.submitted) : since
         let priority = countsAgeing ? level(of: line, since: since) : Int(line.priority)
@@ -62,7 +62,7 @@ struct RankPrecedence: Sendable {
             && follows(line, shares.share(of: line.submitter), since, lastClaim(of: line))
     }
 
-    /// Whether room already kept for a single-node task stays kept despite this task.
+    /// Whether a single-node task that already has room kept goes before this task.
     func follows(favored other: TaskRecord, since: Instant) -> Bool {
         let line = QueueKey(other.spec)
         return follows(other, since: since)
@@ -93,7 +93,7 @@ struct RankPrecedence: Sendable {
         guard mayUseShare, line.submitter != key.submitter, wall - submitted >= timing.shareWait,
             let started = row?.started, wall - started >= timing.runTimeMin
         else { return nil }
-        // On each node, the victims' submitter loses the demand or one victim, whichever is more.
+        // Assume that each rank takes its demand or one victim's resources, whichever is more.
         let loss = demand + victim.spec.resources.left(after: demand)
         let (own, rest) = (0..<rankCount).reduce((held, theirs)) { sums, _ in
             (sums.0 + demand, sums.1.left(after: loss))
@@ -107,7 +107,8 @@ struct RankPrecedence: Sendable {
     {
         if line.priority > level { return true }
         guard line.submitter != key.submitter else { return since < instant(of: submitted) }
-        // Shares alone would starve this task, since the others' shares fall as nodes empty.
+        // Other submitters' shares fall as nodes empty, so by shares alone this task would starve.
+        // Each therefore overtakes only once, unless its share is under half of `wideShare`.
         let isTheirTurn = theirs <= share && max(since, last) < keptSince ?? now
         return isTheirTurn || 2 * theirs < wideShare
     }

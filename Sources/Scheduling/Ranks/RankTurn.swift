@@ -5,7 +5,7 @@ import Table
 
 /// Keeps this node's `RankPlan` current, and decides when to claim the ranks that it offers.
 ///
-/// Ranks are queued in the `Stealer`, which tracks their delays, but its passes never choose them.
+/// The `Stealer` queues ranks only to track their delays; it never chooses them.
 struct RankTurn: Sendable {
     /// The delay before claiming a rank, per node that was assigned the same rank earlier.
     static let turnDelay: Duration = .milliseconds(100)
@@ -13,7 +13,7 @@ struct RankTurn: Sendable {
     static let delayMax: Duration = .seconds(1)
     /// The pause after planning, per unit of `RankPlan.cost`; bounds the planner's CPU use.
     private static let pausePerCost: Duration = .microseconds(10)
-    /// No room is kept during a longer backoff: the task may never be able to start.
+    /// A task that backs off for longer gets no kept room, as it may never be able to start.
     private static let backoffMax: Duration = .seconds(10)
 
     private var queue = RankQueue()
@@ -87,7 +87,7 @@ struct RankTurn: Sendable {
         if newer.displacesKeptRoom { stealer.giveUpRoom() }
     }
 
-    /// The tasks that don't fit and outrank the plan's task with kept room; `nil` if none is kept.
+    /// The overtaken tasks that outrank the multi-node task with room kept here; `nil` without one.
     func passedTasks(
         _ stealer: inout Stealer, _ arrays: TaskArrays, _ table: TaskTable, lead: Duration,
         at now: Instant
@@ -103,7 +103,7 @@ struct RankTurn: Sendable {
 
     /// The rank to ask for now, after the tasks that a round has chosen.
     mutating func take(_ stealer: Stealer, _ table: TaskTable, at now: Instant) -> Stealer.Choice? {
-        // A plan that is out of date may name room that is gone.
+        // A stale plan may offer room that is no longer free.
         guard !isStale else { return nil }
         for offer in plan.offers {
             guard let candidate = stealer.queue[offer.rank], candidate.isPlanned,
@@ -132,7 +132,7 @@ struct RankTurn: Sendable {
         return offer.victims.isEmpty ? nil : offer.victims
     }
 
-    /// Whether limits allow all ranks together; a claimed task has already been counted.
+    /// Whether limits allow all ranks together; always true once the task is claimed.
     private static func isWithinLimits(_ task: TaskRecord, _ stealer: Stealer) -> Bool {
         task.state != .queued
             || stealer.queue.allowances[QueueKey(task.spec).submitter]?

@@ -90,7 +90,7 @@ private struct BulkCancel: Sendable {
     private var due: Instant
     private var nextRenewal: Instant
     private var canceled: [TaskID] = []
-    /// Non-queued tasks, flagged last: a peer without a hold would refill their slots.
+    /// Running tasks, canceled last so that a peer without a hold can't start queued ones instead.
     private var deferred: [TaskID] = []
     private var unstored: [TaskID] = []
     private var isRefused = false
@@ -192,8 +192,9 @@ private struct BulkCancel: Sendable {
 }
 
 extension TaskRecord {
-    /// Whether the node that accepts a cancel closes the task itself; an array ends chunk by chunk,
-    /// and a schedule with its next run.
+    /// Whether the node that accepts a cancel closes the task itself.
+    ///
+    /// Arrays instead end chunk by chunk, and schedules with their next run.
     var isClosedByCancel: Bool { state == .queued && kind.runs }
 }
 

@@ -134,7 +134,7 @@ extension Dispatcher {
     package mutating func changeLimits(
         _ change: LimitChange, for id: RequestID, _ context: AdmissionContext
     ) throws(Refusal) -> [Action] {
-        // Limits can always be unset, also when an older member has come back.
+        // Unsetting a limit is allowed even if a member is too old to support limits.
         if change.settings.values.contains(where: { $0 != .unset }),
             let refusal = context.features.refusal(of: .release3, to: "enforce limits")
         {

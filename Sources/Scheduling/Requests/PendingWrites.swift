@@ -19,7 +19,7 @@ package struct PendingWrites: Sendable {
         }
     }
 
-    /// How many tasks may have submissions waiting, and how many may have cancels.
+    /// The most tasks with a waiting submission, and likewise with a waiting cancel.
     static let countMax = 65_536
 
     /// How many pauses and resumes of one schedule may wait.
@@ -108,7 +108,7 @@ package struct PendingWrites: Sendable {
         }
         // A leaving node might never replicate the cancel.
         if hasHandedOver { throw .leavingNode }
-        // A cancel that no disk holds yet may be lost, so a repeat waits like the first request.
+        // A repeated cancel also waits for the disk, unless the first is already stored.
         let needsDisk = !record.isCancelRequested || cancels[task] != nil || table.isStoring(task)
         guard record.outcome == nil, needsDisk else {
             return [.reply(request, cancelReply(task, table))]
@@ -160,12 +160,12 @@ package struct PendingWrites: Sendable {
     /// The local disk holds this node's changes to the task.
     package mutating func storedLocally(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let cancels = answerCancels(of: task, table)
-        // An earlier write of the schedule may have finished first.
+        // Answer pauses only after the last write: this one may be from an earlier change.
         guard pauses[task] != nil, !table.isStoring(task) else { return cancels }
         return cancels + answerPauses(of: task, .accepted)
     }
 
-    /// The local write of a change to the task failed; for a cancel, a peer's disk will do.
+    /// Handles a failed local write of a task; a cancel may still succeed on a peer's disk.
     package mutating func refusedLocally(_ task: TaskID, hasPeers: Bool, at now: Instant)
         -> [Action]
     {
@@ -185,7 +185,7 @@ package struct PendingWrites: Sendable {
         return (submissions.removeValue(forKey: task) ?? []).map { .refuse($0.request, refusal) }
     }
 
-    /// Answers all clients waiting on a collected task: it has ended, and every member had it.
+    /// Answers the clients that wait on a collected task, which every member had stored.
     package mutating func collected(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
             $0.reply(task, copies: max(1, $0.copies))
@@ -237,8 +237,8 @@ package struct PendingWrites: Sendable {
 
     /// The reply to a cancel that is stored, or came too late.
     ///
-    /// A reported end stands even before the lock confirms it. The cancel is stored all the same: a
-    /// node that has not received the end may claim the task, and must not run it.
+    /// A cancel is too late once an end is reported, even if the lock has not confirmed it. It is
+    /// still stored, so that a node that has missed the end does not run the task.
     private func cancelReply(_ task: TaskID, _ table: TaskTable) -> NodeReply {
         guard let state = table.record(task)?.state, state.isTerminal, state != .canceled else {
             return .accepted

@@ -28,11 +28,11 @@ struct Submission: Sendable {
         }
         self.task = task
         var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
-        // A resubmission may use another token, and older nodes record no submitter.
+        // Keep the first submitter: a retry may use another token, and older nodes record none.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let known { resolved.submittingTask = known.submittingTask }
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
-        // Older nodes add no sketches, so a resubmission there would look like another task.
+        // A resubmission must match the stored spec, and older nodes add no sketches to it.
         resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
         if let first = known?.schedule {
             resolved.schedule?.start = first.start

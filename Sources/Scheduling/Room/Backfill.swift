@@ -42,7 +42,7 @@ struct Backfill {
         return .startsBy(deadline)
     }
 
-    /// The slack that a multi-node task needs; no node knows which files the others have.
+    /// The slack that a multi-node task needs, assuming that its nodes must fetch its files.
     static func setUpTime(onSeveralNodes record: TaskRecord) -> Duration {
         let spec = record.resumingSpec
         let needsNothing = spec.inputTrees.isEmpty && spec.rootfs.imageDigest == nil

@@ -8,12 +8,12 @@ import Table
 /// A backfilled task must not start so late that it delays the task that the room is kept for. A
 /// preemptor need not wait for its victims' grace period once a node has become free.
 struct ClaimReturns: Sendable {
-    /// The most times in a row that a task is moved; a node may look free and not be.
+    /// The most times in a row that a task is moved, since a node may only seem to be free.
     static let movesMax = 4
 
     /// When each backfilled task must have started.
     private var deadlines: [TaskID: Instant] = [:]
-    /// The claims that had a free node at the last review; a second such review releases them.
+    /// The claims that could move to a free node; the next review releases them if still true.
     private var movable: Set<ContainerID> = []
 
     /// Sets the deadline by which a task in kept room must start.

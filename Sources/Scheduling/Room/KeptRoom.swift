@@ -1,6 +1,6 @@
 package import Model
 
-/// Room that a node keeps free for a task which smaller ones would overtake for ever.
+/// Room that a node keeps free for a large task, so that smaller ones can't starve it.
 ///
 /// It stays kept until the task starts somewhere. Only tasks that outrank that task may use it, and
 /// those that will be gone in time (`Backfill`).
@@ -23,8 +23,8 @@ package struct KeptRoom: Sendable {
 
     /// Whether a task with this priority and submitter share outranks the room's task.
     ///
-    /// At equal priority its share must be less than half, or two submitters who take turns would
-    /// never let the room grow.
+    /// At equal priority it needs less than half the share of that task's submitter. Otherwise two
+    /// submitters could take turns, and the room would never grow.
     func isOutranked(byPriority priority: Int32, share: Double, _ shares: ClusterShares) -> Bool {
         guard Int(priority) == level else { return Int(priority) > level }
         return 2 * share < shares.share(of: key.submitter)
@@ -33,7 +33,6 @@ package struct KeptRoom: Sendable {
 
 /// A task that is next in order but does not fit, so that smaller tasks overtake it.
 package struct PassedTask: Hashable, Sendable {
-    /// The task.
     let task: TaskID
     let resources: Resources
     /// The task's aged priority; tasks with a higher one may use its room.
@@ -50,7 +49,7 @@ package struct PassedTask: Hashable, Sendable {
     /// How many nodes should keep room: one per task, plus more as the wait grows.
     var keeperCount: Int { count + Self.joinerCount(after: waited) }
 
-    /// One more node keeps room whenever the wait has grown fourfold.
+    /// The number of extra keepers: one more each time the wait grows fourfold.
     static func joinerCount(after waited: Duration) -> Int {
         sequence(first: firstJoin) { $0 * 4 }.prefix { $0 <= waited }.count
     }

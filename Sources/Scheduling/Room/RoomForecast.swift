@@ -1,9 +1,10 @@
 import Model
 import Table
 
-/// Says when a node that takes nothing new will have room for a task, going by the table.
+/// Estimates from the table when a node will have room for a task, if it claims nothing new.
 ///
-/// Source: the "shadow time" of EASY backfill (Lifka, JSSPP 1995), with guesses where tasks have no timeout.
+/// Source: the "shadow time" of EASY backfill (Lifka, JSSPP 1995), with guesses where tasks have no
+/// timeout.
 package struct RoomForecast {
     private struct Blocker {
         let task: TaskID
@@ -30,7 +31,7 @@ package struct RoomForecast {
     let timedWait: Duration
     /// How long other nodes may backfill their kept room while they wait for this node.
     ///
-    /// Timeouts count from the claim, or each backfilled task's set-up would extend this time.
+    /// It excludes tasks' set-up times, or each backfilled task would extend it.
     let lendingTime: Duration
     /// The longest grace period of the tasks that may have to be stopped.
     let victimGrace: Duration
@@ -38,9 +39,9 @@ package struct RoomForecast {
     /// Like `estimate`, but it never grows while the node takes nothing new.
     var agelessEstimate: Duration { max(timedWait, Self.guessMin * unknownCount) }
 
-    /// The assumed time left for a task without a timeout, plus an eighth of its age.
+    /// A task without a timeout is assumed to run this much longer, plus an eighth of its age.
     ///
-    /// So a node with fewer such tasks is better, unless they are very old.
+    /// A node with fewer such tasks thus ranks better, unless they are very old.
     private static let guessMin: Duration = .seconds(600)
     /// Caps the age-based part of a guess, in case a peer's clock is wrong.
     private static let guessMax: Duration = .seconds(30 * 86_400)
@@ -97,6 +98,6 @@ package struct RoomForecast {
 }
 
 extension TaskSpec {
-    /// Whether the task is assumed to run for ever; excludes ranks, which get `.always` internally.
+    /// Whether the task is assumed to run for ever; ranks are not, though they restart `.always`.
     var isService: Bool { restart == .always && timeout == nil && !isPreemptible && ranks == nil }
 }

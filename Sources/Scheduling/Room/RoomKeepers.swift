@@ -59,11 +59,11 @@ package struct RoomKeepers {
         let field = field(for: record)
         guard let own = field.own, field.countMax > 0 else { return false }
         let wanted = min(passed.keeperCount, field.countMax)
-        // A similar task has started elsewhere, and its kept room passes to this task.
+        // This node kept room for a similar task that started elsewhere; reuse it if needed.
         if field.isKeeper { return field.keepers.count { $0 < own } < wanted }
         let surelySooner = field.keepers.count { $0.forecast.limit != nil && $0 < own }
         guard surelySooner < passed.count else { return false }
-        // With no keeper yet, ignore `countMax`: better nodes may have obstacles unknown here.
+        // The first keepers ignore `countMax`: nodes that seem better may be unable to keep room.
         var open = field.keepers.isEmpty ? passed.keeperCount : wanted - field.keepers.count
         for (member, place) in field.free where open > 0 {
             if let forecast = forecast(for: record, on: member),
@@ -128,7 +128,7 @@ package struct RoomKeepers {
 }
 
 extension TaskSpec {
-    /// Whether room that is kept for one of the tasks passes on to the other.
+    /// Whether room kept for this task can be reused for `other`.
     fileprivate func needsSameRoom(as other: TaskSpec) -> Bool {
         QueueKey(self) == QueueKey(other) && resources == other.resources
             && constraints == other.constraints && rankCount == other.rankCount

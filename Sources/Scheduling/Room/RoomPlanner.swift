@@ -5,13 +5,13 @@ import Table
 /// Starts and stops keeping room on this node, and sets how long backfill may use it.
 struct RoomPlanner: Sendable {
     private var nextCheck = Instant.zero
-    /// The wanted number of keepers, kept for the first check: too many may have begun at once.
+    /// How many keepers the task needs; the first check makes any surplus keepers stop.
     private var wantedCount: Int?
 
     /// How often a node that keeps room checks that it still should.
     private static let checkInterval: Duration = .seconds(5)
 
-    /// Decides on kept room; call it before a pass claims, with the tasks it would overtake.
+    /// Starts or stops keeping room; call it before claiming, with the tasks to be overtaken.
     mutating func review(
         _ passed: [PassedTask], _ stealer: inout Stealer, _ keepers: RoomKeepers,
         _ arrays: TaskArrays, at now: Instant
@@ -38,7 +38,7 @@ struct RoomPlanner: Sendable {
         stealer.limitBackfill(to: now + blocked)
     }
 
-    /// Whether to end a batch before `task`, which may overtake a queue that `first` did not.
+    /// Whether to end the batch and review kept room, as `task` is not from `first`'s queue.
     func needsLook(at task: TaskID, after first: TaskID, _ stealer: Stealer) -> Bool {
         let queue = stealer.queue
         guard queue.key(of: task) != queue.key(of: first), queue.key(of: task) != .closing

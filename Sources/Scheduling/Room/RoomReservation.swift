@@ -1,19 +1,19 @@
 package import Model
 package import Table
 
-/// The nodes that keep room for a task on several nodes, and when they will all have it.
+/// The nodes that keep room for a multi-node task, and when they will all have it.
 ///
-/// Every node works it out from the table, with no announcement to wait for. A keeper is replaced only
-/// by a node that is nearer to having room, so the wait ends however often that happens.
+/// Every node computes this from the table alone. A keeper is replaced only by a node that will
+/// have room sooner, so replacements cannot prolong the wait for ever.
 package struct RoomReservation: Sendable {
     /// A node that will have room if it takes nothing new.
     typealias Prospect = (node: NodeID, forecast: RoomForecast)
 
     /// For each keeper, when a task that uses its room must have ended.
     package private(set) var backfillEnds: [NodeID: Instant] = [:]
-    /// The latest time at which timeouts free enough room, and the last node to have it.
+    /// When timeouts will have freed enough room at the latest, and the last node to get it.
     package private(set) var promise: (time: WallTime, node: NodeID)?
-    /// Without a promise, the tasks in the way that have no timeout.
+    /// The blocking tasks that have no timeout; empty if there is a `promise`.
     package private(set) var untimedTasks: [TaskID] = []
     /// Until when every keeper allows backfill.
     private let lendingEnd: WallTime
@@ -29,7 +29,7 @@ package struct RoomReservation: Sendable {
         // `surest` and `soonest` are the same nodes if all tasks have a timeout, or none has.
         let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
         var soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
-        // The estimate is too low for a node that must first run a queued task.
+        // If only queued tasks make `soonest` uncertain, use `surest`: estimates omit their time.
         if soonest.allSatisfy(\.forecast.untimedTasks.isEmpty),
             surest.allSatisfy({ $0.forecast.limit != nil })
         {

@@ -2,7 +2,7 @@ import Cron
 import Model
 import Table
 
-/// Numbers a schedule's runs by their dots' sequence numbers; needs no time zone.
+/// Maps a schedule's runs to the sequence numbers of their dots; needs no time zone.
 struct RunCalendar: Equatable, Sendable {
     let names: RunNames
     let expression: CronExpression
@@ -41,8 +41,8 @@ struct RunCalendar: Equatable, Sendable {
 
     /// The first run from `sequence` on that later runs must wait for.
     ///
-    /// It passes over runs that are closed, skipped or collected, and over started ones if overlap
-    /// is allowed. A started run is never skipped, so no later skip can cover the run returned.
+    /// Closed, skipped and collected runs don't count, nor do started ones if overlap is allowed.
+    /// Those can't be skipped any more, so no later skip can include the run returned.
     func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
         -> UInt64
     {

@@ -28,8 +28,8 @@ struct PlannedRun {
 
 /// Decides whether an unclaimed run starts, waits or is skipped.
 ///
-/// A run's record proves that the earlier runs are out of its way, but not that it is due: each
-/// node checks that by the agreed time, both when it offers the run and when the lock grants it.
+/// A run gets a record once no earlier run blocks it. Each node still checks by the agreed time
+/// that the run is due, both when it offers the run and when the lock grants it.
 struct RunRules {
     let schedule: TaskRecord
     let policy: ScheduleSpec
@@ -80,7 +80,7 @@ struct RunRules {
         }
         let (dueTime, pause) = (zone.instant(of: due), schedule.pause)
         let wasPaused = !pause.isPaused && dueTime <= pause.resumed
-        // A skip covers consecutive dots, so it ends where a repeated hour begins or ends.
+        // Skip only up to the edge of a repeated (DST) hour, whose runs are numbered separately.
         let last = timetable.lastInRow(from: due, at: wasPaused ? min(time, pause.resumed) : time)
         let count = calendar.count(from: due.minute, through: last.minute)
         if pause.isPaused || wasPaused, !mutation.isOn(.firesPausedRuns) {

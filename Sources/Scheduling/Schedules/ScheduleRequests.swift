@@ -5,8 +5,8 @@ import Table
 
 /// Turns clients' requests about schedules into submissions and changes of the table.
 ///
-/// Adding and resuming record the present time. Too late a time would suppress future runs, and too
-/// early a time would start past runs. So both wait until fresh clock readings agree.
+/// Adding and resuming record the current time, so both wait until fresh clock readings agree. A
+/// fast clock would suppress future runs, and a slow one would start past runs.
 struct ScheduleRequests: Sendable {
     enum Plan {
         case submit(TaskSpec, id: TaskID?, ack: AckLevel)

@@ -20,7 +20,7 @@ package struct Schedules: Sendable {
 
     /// An alarm for this time rings as soon as this node's clock agrees with the others.
     static let onceClocksAgree = WallTime(milliseconds: 0)
-    /// An alarm for this time never rings, but keeps the clocks compared.
+    /// An alarm time that is never reached, used to keep polling the peers' clocks.
     static let never = WallTime(milliseconds: 1 << 48)
     /// How many schedules one event serves; the rest follows after a millisecond.
     private static let stepsMax = 64
@@ -30,7 +30,7 @@ package struct Schedules: Sendable {
     /// Whether this node has `FeatureLevel.schedules`.
     private let isEnabled: Bool
     private var tracked: [TaskID: TrackedSchedule] = [:]
-    /// Each open run's schedule, for when a run is collected before this node sees it close.
+    /// Each open run's schedule, needed if the run is collected before this node sees it close.
     private var openRuns: [TaskID: TaskID] = [:]
     private var zones = ZoneCache()
     private var ready = WorkQueue()
@@ -108,8 +108,8 @@ package struct Schedules: Sendable {
 
     /// Whether a granted claim may be used, and the outcome if it is only for closing the run.
     ///
-    /// Skipping needs a claim: only its attempt count proves that the run never started. A close
-    /// without a claim would also end a run that has started and lost its node.
+    /// A run is claimed before it is skipped, as only the claim's attempt count proves that it
+    /// never started. Otherwise a run that started and lost its node could be closed as skipped.
     func use(
         ofClaimOn record: TaskRecord?, _ count: AttemptCount, _ table: TaskTable,
         _ context: @autoclosure () -> ScheduleContext
@@ -216,8 +216,8 @@ package struct Schedules: Sendable {
 
     /// A batch of run dots that the table has collected and the lock has not.
     ///
-    /// The runs that a skip covers never get an entry in the lock, so each skip would leave a gap
-    /// in its set of collected dots.
+    /// Skipped runs have no lock entry, so without this they would leave gaps in the lock's set of
+    /// collected dots.
     package func skippedBirths(_ table: TaskTable, _ lock: LockNode) -> [BirthDot] {
         var births: [BirthDot] = []
         func add(from sequence: UInt64, _ names: RunNames) {

@@ -98,6 +98,6 @@ extension TaskSpec {
 }
 
 extension ScheduleSpec {
-    /// The shortest deadline: a run waits a few seconds if the first node in its ring is down.
+    /// The shortest start deadline, as a run is a few seconds late if its first node is down.
     fileprivate static let deadlineMin: Duration = .seconds(10)
 }

@@ -23,7 +23,7 @@ struct TrackedSchedule: Sendable {
 
     /// The extra delay per rank in the ring; each rank has twice the nodes of the one before.
     private static let backupDelay: Duration = .seconds(1)
-    /// How long a manual run waits under `forbid`, so that it and other runs replicate first.
+    /// How long a manual run waits if overlap is forbidden, so that nodes see competing runs.
     static let manualRunDelay: Duration = .seconds(2)
 
     let calendar: RunCalendar
@@ -61,7 +61,7 @@ struct TrackedSchedule: Sendable {
         let isOverlapAllowed =
             rules.policy.overlap == .allow || context.mutation.isOn(.startsOverlappingRuns)
         next = calendar.firstUnsettled(from: next, isOverlapAllowed: isOverlapAllowed, rules.table)
-        // Wait for the zone: a repeated hour's runs may come first, and removal must close them.
+        // Wait for the time zone: a repeated hour's runs may come first, even if only to be closed.
         guard rules.policy.repeatsAfter == nil || !rules.awaitsZone else { return step }
         if let run = rules.nextRun(from: next, isOverlapAllowed: isOverlapAllowed),
             !(rules.isRemoved && context.mutation.isOn(.removesScheduleOnFlag))
@@ -93,9 +93,9 @@ struct TrackedSchedule: Sendable {
 
     /// Gives the next run a record once it is due.
     ///
-    /// A paused schedule writes nothing: one skip records all its runs when it is resumed. A
-    /// removed one writes its next run at once: only closing that run keeps a stale node from
-    /// starting it.
+    /// A paused schedule writes nothing; on resume, one skip covers the missed runs. A removed
+    /// schedule writes its next run at once, so that it can be closed before a stale node starts
+    /// it.
     private mutating func write(
         _ run: PlannedRun, _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step
     ) {

@@ -12,11 +12,10 @@ struct ClaimDelays {
     let membership: Membership
     let now: Instant
 
-    /// How long a holder has to close or release an ended attempt, or the node that took a cancel
-    /// has to close the task, before others step in.
+    /// How long other nodes let the responsible node close or release an ended or canceled task.
     private static let closeWait: Duration = .seconds(2)
-    /// How long all but a task's first candidates wait for the lock to announce that a dead node's
-    /// session has expired, before they ask themselves.
+    /// How long nodes wait for the lock to expire a dead holder's session before they ask for its
+    /// task; the task's first candidates do not wait.
     private static let expiryWait: Duration = .seconds(30)
     /// How long a node waits for a canceled task to close before it asks again.
     static let cancelRetryInterval: Duration = .seconds(5)
@@ -29,9 +28,9 @@ struct ClaimDelays {
     ) {
         switch denial {
         case .heldBy(let holder, let token, let retryAfter):
-            // The lock says held, the table says queued: either the claim's row or its release is
-            // in transit. A release changes no row, so retry soon. The exception is a task that
-            // waits for its node (such as the original of a duplicated node), which may take days.
+            // If the table shows a held task as queued, the claim's row or its release is in
+            // transit. Retry soon, since a release changes no row. But a task that waits for its
+            // node (such as the original of a duplicated node) may stay held for days.
             if let record, record.state == .queued, record.spec.onPartition != .wait {
                 let delay = min(retryAfter, closeDelay(of: task, stealer))
                 return stealer.denied(task, retryAfter: delay, at: now)
@@ -91,7 +90,7 @@ struct ClaimDelays {
         of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
         _ stealer: Stealer
     ) -> Duration {
-        // The leader drops a paused attempt as soon as its task only needs closing.
+        // A canceled or ended task does not wait: the leader drops its paused attempt at once.
         let isPaused =
             record.spec.onPartition == .pause && !record.isCancelRequested
             && !record.state.isTerminal && record.state != .queued
@@ -105,8 +104,8 @@ struct ClaimDelays {
 
     /// The delay between requests for an absent holder's task, by this node's ring position.
     ///
-    /// The task may wait for any length of time. The delay grows with the position, so that many
-    /// nodes ask little more often than few, and one with room still comes soon.
+    /// The holder may be absent indefinitely. Later positions wait longer, so the request rate
+    /// barely grows with the cluster, yet some node with room asks soon.
     static func absenceDelay(atPlace place: Int) -> Duration {
         min(absenceDelayMin * (1 + place), absenceDelayMax)
     }

@@ -3,9 +3,9 @@ import Model
 
 /// How long a node that lacks a task's data leaves the task to nodes that may have it.
 ///
-/// It waits as long as fetching would take, up to a bound. So if it waits in vain, it has lost no more
-/// than the fetch costs anyway. The time counts from when the task became claimable, so a backlog has
-/// no delay left, and an array spreads to all nodes once it has passed.
+/// The delay is the estimated fetch time, up to a bound, so waiting in vain at most doubles the
+/// cost. It counts from when the task became claimable, so a backlog gets no delay, and a long
+/// array spreads to all nodes.
 ///
 /// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010).
 struct DataDelay {

@@ -23,7 +23,7 @@ struct FreeResources: Sendable {
     /// The backoffs since the node last created a container.
     private var backoffCount = 0
 
-    /// Added to any unmeasured or outside load, so that one busy core outweighs the rank delay.
+    /// A penalty for any unmeasured or outside load, so one busy core outweighs the rank delay.
     private static let loadStep = 0.25
 
     init(capacity: Resources) {
@@ -48,9 +48,9 @@ struct FreeResources: Sendable {
 
     /// Records a pressure report.
     ///
-    /// A new program's memory looks available until it is allocated, so the minimum of the recent
-    /// `memoryForTasks` is used. Memory that a task reserves but does not use thus becomes free
-    /// only once the task is in all recent reports.
+    /// The minimum of the recent `memoryForTasks` is used, since a new task's memory looks
+    /// available until it is allocated. Reserved but unused memory thus counts only once all recent
+    /// reports include its task.
     mutating func felt(_ pressure: MachinePressure) {
         self.pressure = pressure
         reportCount += 1
@@ -62,7 +62,7 @@ struct FreeResources: Sendable {
 
     /// Begins a backoff of one second, doubling each time, up to a minute.
     ///
-    /// - Returns: Its length; `nil` during a backoff, since failures of earlier claims add nothing.
+    /// - Returns: Its length; `nil` if a backoff is already running, which is not extended.
     mutating func backOff(at now: Instant) -> Duration? {
         if let end = backoffEnd, end > now { return nil }
         let backoff = RestartBackoff.delay(doublings: backoffCount)
@@ -98,7 +98,7 @@ struct FreeResources: Sendable {
     func room(freeing freed: Resources = .zero) -> Resources {
         var room = room(beside: taken.left(after: freed))
         guard let pressure else { return room }
-        // Released memory may never have been used, so only the next report can add it.
+        // Don't add memory released since the last report: its task may never have used it.
         let reported = Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes)
         let available = (reported + freed).memoryBytes
         room.memoryBytes = min(room.memoryBytes, available - min(available, newlyReservedBytes))

@@ -10,7 +10,7 @@ package struct HolderIndex: Sendable {
         package var count = 0
         /// Thousandths of cores; 64 bits, so that peers' records can't overflow the sum.
         var cpuMillis: UInt64 = 0
-        /// Bytes of memory; wraps without harm, since what is added is subtracted again.
+        /// Bytes of memory; overflow is harmless, since each addition is subtracted again.
         var memoryBytes: UInt64 = 0
         /// Named resources.
         var counts = ResourceCounts()

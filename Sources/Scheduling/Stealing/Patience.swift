@@ -5,10 +5,10 @@ import Messaging
 package import Model
 package import Table
 
-/// Says how long the cluster waits for a paused attempt, before the lock's leader gives it up.
+/// Computes how long the cluster waits for a paused attempt before the lock's leader drops it.
 ///
-/// Waiting as long as it would take to redo the work costs at most twice what the best choice would
-/// have, however long the outage turns out to be: the rule of the ski rental problem.
+/// It waits as long as redoing the work would take. For any length of outage, that costs at most
+/// twice the optimum (the ski rental problem).
 package struct Patience {
     /// The most claims that the leader drops at a time; the next call continues.
     static let dropsMax = 1_024
@@ -25,7 +25,7 @@ package struct Patience {
         (self.leaseLength, self.clock) = (lock.leaseLength, clock)
     }
 
-    /// The patience with an attempt that would lose this much work.
+    /// How long to wait for an attempt whose drop would lose this much work.
     package static func length(atStake work: Duration, isLastAttempt: Bool, limit: Duration)
         -> Duration
     {
@@ -69,7 +69,7 @@ package struct Patience {
             // A multi-node task can't wait for ever: its other ranks occupy their nodes.
             return task.spec.rankCount > 1 ? limit : nil
         }
-        // The last contact with the node was about a lease before `absentSince`.
+        // Subtract a lease: the node was last heard from about that long before `absentSince`.
         let saved = max(started, task.checkpoints.first?.time ?? started)
         let work = clock.time(at: absentSince) - saved - leaseLength
         return Self.length(atStake: work, isLastAttempt: isLast, limit: limit)
@@ -105,9 +105,10 @@ package struct Patience {
         membership.member(node).map { NodeAbilities.mayPause($0.metadata) } ?? true
     }
 
-    /// Whether a claim may be dropped; includes `rerun`, since its holder may default to `pause`.
+    /// Whether the leader may drop a claim of this task.
     ///
-    /// A task that may not run again waits for an operator after a forced quorum.
+    /// A `rerun` task counts, since its holder may default to `pause`. If it may not restart,
+    /// though, it waits for an operator after a forced quorum.
     private func isDroppable(_ spec: TaskSpec) -> Bool {
         spec.onPartition == .pause || spec.onPartition == .rerun && spec.restart != .never
     }

@@ -5,8 +5,8 @@ import Table
 
 /// Keeps this node, or one of its GPUs, away from an array whose members fail there at once.
 ///
-/// Such a node or GPU is always free, and so would get most of the members. It backs off only while
-/// another runs the array without failing, so a script that fails everywhere is not slowed down.
+/// A faulty node or GPU is always free, and so would get most of the members. It backs off only
+/// while the array works elsewhere, so a script that fails everywhere is not slowed down.
 ///
 /// Source: decision 111.
 package struct QuickFailures: Sendable {
@@ -54,7 +54,7 @@ package struct QuickFailures: Sendable {
 
     /// After how many quick failures in a row a node or GPU backs off.
     package static let streakMin = 3
-    /// A failure within this run time is quick; allows for loading a framework and a model.
+    /// The longest run that counts as a quick failure; enough to load a framework and a model.
     package static let quickTime: Duration = .seconds(60)
     /// The first backoff, which doubles up to `doublingsMax` times.
     package static let backoffMin: Duration = .seconds(60)
@@ -107,7 +107,7 @@ package struct QuickFailures: Sendable {
         _ row: AttemptRow, of chunk: ChunkSpec, in history: inout History, at now: Instant
     ) {
         let known = history.attempts[chunk.number].flatMap { $0.token == row.token ? $0 : nil }
-        // Count each end once; this node's attempt, if first seen as ended, is a duplicate.
+        // Count each end once; a local attempt that is first seen ended was counted earlier.
         guard known?.hasEnded != true, known != nil || row.node != node || !row.phase.isTerminal
         else { return }
         var attempt = known ?? Attempt(token: row.token, node: row.node)

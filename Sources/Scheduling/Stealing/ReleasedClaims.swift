@@ -7,10 +7,9 @@ package import Table
 
 /// Marks an attempt as lost once the lock has released its claim and its node can't report that.
 ///
-/// Usually another node claims the task at once, and its row replaces the old one. If no node can or
-/// has room, the task would be shown as running on a dead node. The lock's leader writes the row,
-/// and only from committed state, so a task that its node may still run is never shown as queued. A
-/// later report of the holder that the program ended outranks the row.
+/// Otherwise a task that no other node claims would be shown as running on a dead node. The lock's
+/// leader writes the row, and only from committed state, so a task that its node may still run is
+/// never shown as queued. If the holder later reports that the program ended, that report wins.
 package enum ReleasedClaims {
     /// How many rows one call writes; the next call continues.
     static let rowsMax = 1_024
@@ -54,7 +53,7 @@ package enum ReleasedClaims {
             record.spec.runsAgain(after: .loss, row.count),
             lock.hasReleased(ContainerID(task: task, token: row.token))
         else { return nil }
-        // A reachable node reports a kill or an exit itself, but does not know of a drop.
+        // Leave a reachable holder to report the end, unless it is paused and unaware of the drop.
         let isPaused = record.spec.onPartition == .pause && !row.isStoringOutputs
         guard isPaused || !membership.isReachable(row.node) else { return nil }
         (row.phase, row.exit) = (.lost, nil)

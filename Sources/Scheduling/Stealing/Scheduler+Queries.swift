@@ -4,7 +4,7 @@ import Gossip
 package import Model
 import Table
 
-/// Whether a task is for this node to take.
+/// Decides whether this node may claim a task.
 extension Scheduler {
     /// Whether this node is known to be able to run a task, once it has room.
     func mayRun(_ spec: TaskSpec) -> Bool {

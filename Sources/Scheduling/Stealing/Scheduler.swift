@@ -158,7 +158,7 @@ package struct Scheduler: Sendable {
         // A task that only needs closing fits anywhere, and is queued afresh before all others.
         let resources = onlyCloses ? .zero : record.demand(on: node, membership)
         var key = onlyCloses ? .closing : QueueKey(record.spec)
-        // Limits already count a task on a lost node, so exempt it, or it would block itself.
+        // A task on a lost node already counts against its limit; don't count it twice.
         if record.state != .queued, stealer.isLimited(key) { key = key.exempt }
         if stealer.resources(of: record.id) != resources || stealer.key(of: record.id) != key {
             withdraw(record.id)
@@ -184,7 +184,7 @@ package struct Scheduler: Sendable {
         _ supervisor: ContainerSupervisor, _ arrays: TaskArrays, _ context: RankContext,
         wall: WallTime, at now: Instant
     ) -> Bool {
-        // A pending claim request reserves room that the table does not show.
+        // Don't plan during a claim request: it reserves room that the table does not show.
         guard rankTurn.beginRound(at: now), !stealer.isAsking else { return false }
         holders.updateCapacity(context.membership)
         let plan = RankPlan(
@@ -239,8 +239,8 @@ package struct Scheduler: Sendable {
 
     /// Starts a pass over the candidates; `nil` when there is nothing to ask for.
     ///
-    /// First it settles whether room is kept for a large task, and whether a task preempts others.
-    /// Without `mayClaim` the round only closes canceled tasks, which may have no other node to do it.
+    /// It first decides on kept room and preemption. Without `mayClaim` the round still closes
+    /// canceled tasks, since there may be no other node to do so.
     package mutating func beginRound(
         mayAsk: Bool, mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
         _ table: TaskTable, _ membership: Membership, _ clock: WallClock, at now: Instant

@@ -2,7 +2,7 @@ import Execution
 import Model
 import Table
 
-/// Delays claims on tasks that name no resources, until the node knows what its earlier ones use.
+/// Delays claims of tasks that request no resources, until earlier ones have been measured.
 ///
 /// Until measured, such a task counts as one core, and as the memory of its array's earlier
 /// members. As in TCP's slow start, each task that proves light admits more of its kind. See
@@ -10,9 +10,9 @@ import Table
 struct SlowStart: Sendable {
     /// Why a task is not claimed yet.
     enum Hold {
-        /// Unmeasured tasks may use all free cores; this is brief, so later tasks wait too.
+        /// Unmeasured tasks may use all free cores; this is brief, so later tasks also wait.
         case cores
-        /// Similar tasks may need the memory; this can last, so later tasks go first.
+        /// Similar tasks may need the memory; the wait can be long, so later tasks may overtake.
         case siblings
     }
 
@@ -47,7 +47,9 @@ struct SlowStart: Sendable {
         var entries: [TaskID: Entry] = [:]
         /// How many unmeasured tasks may start without counting as a core each.
         var credit = 0
-        /// Whether a task had to wait; plain tasks earn credit only then, so small batches spread.
+        /// Whether a task had to wait.
+        ///
+        /// Until then, plain tasks earn no `credit`, so that a small batch spreads over the nodes.
         var wasHeld = false
         /// The peak memory of the array's members here; it decays as smaller members end.
         var memberBytes: UInt64 = 0
@@ -78,7 +80,7 @@ struct SlowStart: Sendable {
         }
     }
 
-    /// How long an unmeasured task holds others back: three of the driver's sampling intervals.
+    /// How long a task without measurements delays others: three sampling intervals.
     static let silenceMax: Duration = .seconds(6)
     /// For how long after its claim a task's memory is expected to grow.
     static let growthTimeMax: Duration = .seconds(60)
@@ -115,7 +117,7 @@ struct SlowStart: Sendable {
     /// A task was held back.
     mutating func held(_ spec: TaskSpec) { groups[Kind(spec)]?.wasHeld = true }
 
-    /// A task counts as measured once it has run for a second, and its memory has stopped growing.
+    /// Records a task's use; it counts as measured once it is 1 s old and its memory is stable.
     mutating func measured(_ use: Resources, of task: Allocation, wall: WallTime, at now: Instant) {
         update(task) { group, entry in
             let (spec, before) = (task.spec, entry.peakBytes ?? 0)
@@ -177,7 +179,7 @@ struct SlowStart: Sendable {
     func hold(on spec: TaskSpec, demand: Resources, room: Resources, mayBePassed: Bool) -> Hold? {
         guard Self.applies(to: spec, demand) else { return nil }
         let own = groups[Kind(spec)] ?? Group(lastClaim: .zero)
-        // An array's first member here always starts, or smaller tasks could starve it.
+        // Ignore past peaks while no member runs here, or smaller tasks could starve the array.
         let expected = max(demand.memoryBytes, own.entries.isEmpty ? 0 : own.memberBytes)
         if mayBePassed, expected > spec.resources.memoryBytes,
             !groups.values.reduce(Self.memory(expected), { $0 + $1.pendingMemory }).fits(

@@ -18,7 +18,7 @@ package final class BlockingQueue: @unchecked Sendable {
     /// Makes a queue with at most `width` threads.
     package init(width: Int) { self.width = width }
 
-    /// Runs something as soon as a thread is free.
+    /// Runs `body` as soon as a thread is free.
     package func add(_ body: @escaping @Sendable () -> Void) {
         condition.lock()
         defer { condition.unlock() }

@@ -8,7 +8,7 @@ package struct Trash: Sendable {
     /// The trash directory, created on first use; must be on the same file system as its items.
     let directory: String
 
-    /// The directory need not exist.
+    /// Uses `directory`, which need not exist yet.
     package init(directory: String) { self.directory = directory }
 
     /// Whether there is nothing to remove.

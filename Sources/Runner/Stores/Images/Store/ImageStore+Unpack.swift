@@ -58,7 +58,7 @@ extension ImageStore {
         return missing?.isEmpty != true
     }
 
-    /// The first file owner in an unpacked image that is unmapped here, and was replaced by root.
+    /// An unpacked image's first file owner that has no ID mapping here, and so became root.
     package func foreigner(in image: ImageDigest) -> String? {
         Files.text("\(directory)/unpacked/\(image.hex)/foreigner")
     }

@@ -56,9 +56,9 @@ package final class ImageStore: @unchecked Sendable {
     /// The queue for slow background work, such as deleting large trees.
     package let sweep: BlockingQueue
 
-    /// How many imports run at a time, how many pulls, and how many unpackings.
+    /// How many imports run at a time; pulls and unpackings each have the same limit.
     ///
-    /// Many, so that a small image shares the machine with large ones and does not wait for them.
+    /// It is high so that a small image need not wait for large ones.
     package static let heavyMax = 16
     /// How many short operations run at a time.
     package static let lightMax = 16
