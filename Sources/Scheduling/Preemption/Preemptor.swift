@@ -13,7 +13,7 @@ struct Preemptor: Sendable {
         /// The queue key of the task that the room was kept for.
         let key: QueueKey
         let resources: Resources
-        /// When the room was lent; tasks that began to wait later cannot reclaim it.
+        /// When the task got the room; tasks that began to wait later cannot reclaim it.
         let time: Instant
     }
 
