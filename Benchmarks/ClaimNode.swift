@@ -64,7 +64,7 @@ final class ClaimNode: @unchecked Sendable {
         return node
     }
 
-    /// Lets the transport's hooks reach the node, on the event loop.
+    /// A reference to the node, through which the transport's callbacks call it on the event loop.
     private final class Box: @unchecked Sendable {
         var node: ClaimNode?
     }
@@ -147,7 +147,7 @@ final class ClaimNode: @unchecked Sendable {
 
     // MARK: Claiming
 
-    /// Runs concurrent claimers; each requests its next task once its last request is answered.
+    /// Runs `claimers` concurrent loops that each request one claim after another for `span`.
     func claim(by claimers: Int, for span: TimeAmount) async throws -> ClaimCount {
         let count = ClaimCount()
         try await loop.flatSubmit { [self] in

@@ -5,7 +5,7 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 
-/// Three real daemons on loopback: latency of one task, throughput of many, submissions.
+/// Measures task latency, task throughput and submission rate on three daemons on loopback.
 struct ClusterBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",

@@ -45,7 +45,9 @@ struct ContainersBenchmark: AsyncParsableCommand {
             root: try lane.runner.prepareHostRoot())
     }
 
-    /// One way to run `true`; returns the milliseconds until it was started, if that is known.
+    /// One way to run `true` in the benchmark.
+    ///
+    /// `run` returns the milliseconds until the program started, or `nil` if that is unknown.
     private struct Way: Sendable {
         let name: String
         let run: @Sendable (_ number: Int) async throws -> Double?

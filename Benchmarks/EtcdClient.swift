@@ -6,14 +6,14 @@ import NIOPosix
 import Subprocess
 import SystemPackage
 
-/// Three members of an etcd cluster on loopback, from Debian's package; ended with SIGTERM.
+/// A three-member etcd cluster on loopback, from Debian's package; stopped with SIGTERM.
 struct EtcdCluster: Sendable {
     let clientPorts: [Int]
     /// The path of each member's error log, by client port.
     private let logs: [Int: String]
     private let runs: [Task<Void, Never>]
 
-    /// `nil` if etcd is not installed.
+    /// Starts the cluster; returns `nil` if etcd is not installed.
     static func start(in folder: String) async throws -> EtcdCluster? {
         let program = "/usr/bin/etcd"
         guard FileManager.default.isExecutableFile(atPath: program) else { return nil }
@@ -102,7 +102,7 @@ struct EtcdClient: Sendable {
         let channel = try await ClientBootstrap(group: loop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .connect(host: "127.0.0.1", port: port).get()
-        // etcd measures bandwidth with pings, which exceed the default control frame limit.
+        // Lift NIO's rate limit on control frames: etcd's bandwidth-probing pings would exceed it.
         var connection = NIOHTTP2Handler.ConnectionConfiguration()
         connection.controlFrameRateLimit.maximumCount = .max
         let streams = try await channel.configureHTTP2Pipeline(
@@ -148,7 +148,7 @@ struct EtcdClient: Sendable {
         return EtcdClient.hasSucceeded(try await answered.futureResult.get())
     }
 
-    /// `TxnRequest`: if the key's create revision is 0, put it.
+    /// Encodes a `TxnRequest` that puts the key only if it is absent (create revision 0).
     private static func claimMessage(_ key: [UInt8]) -> [UInt8] {
         func field(_ tag: UInt8, _ bytes: [UInt8]) -> [UInt8] {
             [tag << 3 | 2, UInt8(bytes.count)] + bytes
@@ -159,7 +159,7 @@ struct EtcdClient: Sendable {
         return field(1, compare) + field(2, field(2, put))
     }
 
-    /// Field 2 of `TxnResponse`: a varint after the header.
+    /// Reads `succeeded` from a `TxnResponse`; it is field 2, a varint after the header.
     private static func hasSucceeded(_ body: [UInt8]) -> Bool {
         var rest = body.dropFirst(5)
         while let tag = rest.popFirst() {

@@ -8,7 +8,7 @@ import Glibc
 struct HandMade: Sendable {
     /// The folder for OCI bundles and the tools' state.
     let folder: String
-    /// The command prefix: `magpie-launch`, which may hide a cgroup hierarchy from runtimes.
+    /// The `magpie-launch` prefix for commands, which may hide a cgroup hierarchy from the runtime.
     let entrance: [String]
     let runtime: String
     let conmon: String

@@ -80,7 +80,7 @@ struct IdleBenchmark: AsyncParsableCommand {
         ).count { $0.state == .running }
     }
 
-    /// The proportional set sizes of monitors, guards and first processes in KiB, by program.
+    /// The total PSS in KiB of all `conmon`, `magpie-guard` and `magpie-init` processes, by name.
     private func sizes() -> [String: Double] {
         var sizes: [String: Double] = [:]
         for entry in (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? [] {

@@ -61,11 +61,13 @@ private struct QueueMix {
     let name: String
     var submitters = 1
     var priorities = 1
-    /// How many tasks fit the node; all earlier ones lack a GPU, a licence, cores or memory.
+    /// How many of the newest queued tasks fit on the node.
+    ///
+    /// Each older task needs a GPU, a licence, cores or memory that the node lacks.
     var fittingCount = Int.max
 }
 
-/// A full node on which one task ends at a time, while its queue keeps its length.
+/// A simulated full node whose tasks end one at a time, while its queue is kept at one length.
 private final class BackloggedNode {
     /// Mean times in microseconds.
     struct Times {
@@ -73,7 +75,7 @@ private final class BackloggedNode {
         var choice = 0.0
         /// One stealing pass, plus queueing, claiming and ending one task.
         var cycle = 0.0
-        /// The search for overtaken tasks, which a node makes once a second at most.
+        /// The search for waiting tasks that smaller ones overtake; it runs at most once a second.
         var look = 0.0
     }
 
@@ -160,7 +162,7 @@ private final class BackloggedNode {
         offer(Self.small, line)
     }
 
-    /// Queues a task at time zero; equal ages are the costliest case, since they decide nothing.
+    /// Queues a task, always with time zero: equal ages are the costliest case for choosing a task.
     private func offer(_ resources: Resources, _ line: Int) {
         stealer.offer(
             TaskID(Wide128(high: random.next(), low: UInt64(line))), resources: resources,

@@ -35,7 +35,7 @@ struct StreamsBenchmark: AsyncParsableCommand {
         try BenchFolder.print(report)
     }
 
-    /// Sends `count` frames of `size` bytes, and returns the reciprocal of the elapsed seconds.
+    /// Sends `count` frames of `size` bytes, and returns 1 / elapsed seconds.
     private func rate(
         of count: Int, _ size: Int, from here: StreamLane, to there: StreamLane
     ) async throws -> Double {

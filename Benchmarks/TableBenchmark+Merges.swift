@@ -4,9 +4,10 @@ import NodeInspection
 
 /// Measures the speed of merging deltas, and memory latency for comparison.
 extension TableBenchmark {
-    /// Merges encoded one-field deltas into a replica that has all tasks.
+    /// Measures merging of encoded one-field deltas into a replica that has all tasks.
     ///
-    /// Deltas come in submission order, as is typical, and in random order; each is merged twice.
+    /// It times both submission order, which is typical, and random order. Each delta is merged
+    /// twice, to time an already known delta too.
     func measureMerges(into report: inout [String: Double]) {
         var random = SeededGenerator(seed: 3)
         var cluster = TableCluster(count: 2)
@@ -37,7 +38,7 @@ extension TableBenchmark {
         measureReads(into: &report)
     }
 
-    /// Decodes all messages, then merges each batch, passing ownership as a real receiver does.
+    /// Decodes all messages, then merges the batches without copying them, as a real node does.
     private func merge(
         _ messages: [[UInt8]], into replica: inout TableReplica, expected: Int
     ) -> (perSecond: Double, readPerSecond: Double) {
@@ -57,7 +58,8 @@ extension TableBenchmark {
 
     /// Measures read latency in a table-sized buffer, for dependent and for independent reads.
     private func measureReads(into report: inout [String: Double]) {
-        // As many 64-byte cache lines as the table has; each points to the next in a random cycle.
+        // Make the buffer as large as the table, in 64-byte cache lines. Each line holds the index
+        // of the next one to read, in a random cycle.
         let lines = tasks * 600 / 64
         var random = SeededGenerator(seed: 7)
         let way = (0..<lines).shuffled(using: &random)

@@ -40,8 +40,8 @@ extension TableBenchmark {
 
     /// Measures the set of collected dots for a million submissions from a thousand boot IDs.
     ///
-    /// A tenth of the tasks stay live: first the newest ones, as is typical, then randomly
-    /// scattered ones.
+    /// A tenth of the tasks are not collected. These are the newest tasks in one measurement, as is
+    /// typical, and randomly scattered tasks in the other.
     func measureCollected(into report: inout [String: Double]) {
         let origins = 1_000 as UInt64
         let perOrigin = 1_000 as UInt64

@@ -117,7 +117,8 @@ struct TableBenchmark: ParsableCommand {
             Double(filledAllocated - specsAllocated) / count - specAllocated)
     }
 
-    /// Builds only the specs, in an array of exact capacity so that none is freed by regrowth.
+    /// Builds the tasks' specs alone, reserving the array's capacity so that growing frees no
+    /// memory.
     private func decodedSpecs() -> [TaskSpec] {
         var specs: [TaskSpec] = []
         specs.reserveCapacity(tasks)
@@ -171,7 +172,7 @@ struct TableBenchmark: ParsableCommand {
         report["field_cancel_bytes"] = size(.cancel(id(1)))
     }
 
-    /// Measures the spread of 1,000 updates a second, made at the replicas in turn.
+    /// Measures how updates propagate when the replicas take turns to make 1,000 a second.
     private func measureDissemination(_ count: Int, into report: inout [String: Double]) {
         var cluster = TableCluster(count: count)
         for number in 0..<updates / 2 { submit(number, at: number % count, in: &cluster) }
@@ -219,7 +220,7 @@ struct TableBenchmark: ParsableCommand {
         report["updates_received_per_cpu_s"] = (Double(tasks) / elapsed).rounded()
     }
 
-    /// Measures repair of random differences, once by causal contexts and once by ranges.
+    /// Measures how anti-entropy repairs randomly chosen tasks, by causal context and by key range.
     private func measureRepair(into report: inout [String: Double]) {
         var cluster = TableCluster(count: 2, keepsDisks: true)
         for number in 0..<tasks { submit(number, at: 0, in: &cluster) }

@@ -3,7 +3,7 @@ import ControlAPI
 import Foundation
 import NIOCore
 
-/// Where the time of a task goes, as one node's event stream shows it.
+/// Measures how long tasks stay in each state, from one node's event stream.
 actor TaskPhases {
     /// When a task first showed each of its states.
     private var seen: [String: [String: ContinuousClock.Instant]] = [:]

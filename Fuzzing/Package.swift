@@ -11,7 +11,7 @@ let settings: [SwiftSetting] = [
     .enableUpcomingFeature("MemberImportVisibility"),
     // -Onone builds in a third of the time, and runs half as fast.
     .unsafeFlags(["-sanitize=fuzzer", "-Onone"]),
-    // The lists of decoders name internal types.
+    // The decoder tables refer to internal types, which need testable imports.
     .unsafeFlags(["-enable-testing"]),
 ]
 

@@ -4,7 +4,7 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 
-/// Timed work on one daemon; every method checks that the work was really done.
+/// Timed workloads on one daemon; each method also checks that the work was really done.
 struct ArrayTrial {
     /// How fast tasks ran, and what each cost the daemon.
     struct Rate {
@@ -14,7 +14,7 @@ struct ArrayTrial {
 
     let node: BenchNode
 
-    /// Runs an attached array, from the client's start to its exit.
+    /// Times `client run --array` from the client's start until it exits.
     func runArray(of members: Int, chunk: Int) async throws -> Rate {
         try await rate(of: members) {
             try await node.client(["run", "--array", "1-\(members)", "--chunk", "\(chunk)", "true"])
@@ -27,14 +27,14 @@ struct ArrayTrial {
         let tasks = try await submit(count, SpecView(command: ["true"]))
         let rate = try await rate(of: count) {
             try await node.client(["cancel", blocker])
-            // Waiting for every task would cost the daemon one request each.
+            // Time the wait for the last 20 tasks only, since each awaited task costs a request.
             try await node.client(["wait"] + tasks.suffix(20))
         }
         try await node.client(["wait"] + tasks)
         return rate
     }
 
-    /// The seconds until an array is acknowledged, and from its cancel to its end.
+    /// Times two steps, in seconds: submitting an array, and canceling it until it has ended.
     func submitAndCancel(members: Int) async throws -> (submit: Double, cancel: Double) {
         var array = ""
         let submit = try await timeInSeconds {
@@ -62,7 +62,7 @@ struct ArrayTrial {
         return (command, command + rest)
     }
 
-    /// The seconds that one link of a chain takes, by the daemon's clock.
+    /// Runs a chain of dependent tasks; returns the seconds per task, by the daemon's clock.
     func runChain(links: Int) async throws -> Double {
         let blocker = try await block()
         var last = blocker

@@ -32,7 +32,7 @@ struct FilesTrial {
         }
         defer { try? FileManager.default.removeItem(atPath: scratch) }
         try workload.write(to: source)
-        // Each tool goes first in one round of three.
+        // Rotate the order of the three tools each round, so that each gets to go first.
         let cold: [Step] = [.tar, .rsync, .magpie]
         let steps =
             cold.indices.map { cold[($0 + round) % cold.count] }

@@ -8,18 +8,20 @@ final class MembershipCluster {
     let program: any MembershipProgram
     let ledger = MembershipLedger()
     let count: Int
-    /// The data folder, kept until the end: after many deletions, creating a file can take 1 ms (on
-    /// ext4 without a journal).
+    /// The members' data folder.
+    ///
+    /// Nothing in it is deleted until the end, because after many deletions ext4 without a journal
+    /// can take 1 ms to create a file.
     private let folder: String
     private var processes: [Int: WatchedProcess] = [:]
 
-    /// The timeout for a membership change; a change that times out is reported with this value.
+    /// The timeout for a membership change, also reported as the duration of one that times out.
     static let patienceSeconds = 90.0
 
-    /// The limit on simultaneous joiners times members.
+    /// The upper bound on (members joining at once) × (cluster size).
     ///
-    /// Every member verifies every joiner, and here they all share one machine's CPU. With more work than
-    /// this at once, the seed replies so late that joiners give up.
+    /// Every member verifies every joiner, and here they all share one machine's CPU. Above this
+    /// bound, the seed replies so late that joiners give up.
     private static let joinWorkMax = 1_600
 
     init(_ program: any MembershipProgram, of count: Int, in folder: String) {

@@ -38,7 +38,8 @@ struct MembershipFlood {
                         }
                     }
                 }
-                // A too large signature scalar would be rejected cheaply (RFC 8032, 5.1.7).
+                // Keep the signature's scalar in range, or the receiver would reject the packet
+                // without the costly verification (RFC 8032, 5.1.7).
                 bytes[bytes.count - 1] &= 0x0F
                 let result = withUnsafePointer(to: &target) { address in
                     address.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in

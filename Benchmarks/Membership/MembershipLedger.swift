@@ -71,7 +71,7 @@ final class MembershipLedger: Sendable {
 
     func isReady(_ member: Int) -> Bool { records.withLock { $0.ready[member] != nil } }
 
-    /// How many entries of all lists show a member as failed.
+    /// The number of failed entries, summed over all members' member lists.
     var failedCount: Int {
         records.withLock { $0.memberLists.values.joined().count { $0.value.state == .failed } }
     }

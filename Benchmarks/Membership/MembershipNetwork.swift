@@ -4,7 +4,7 @@ import Subprocess
 import SystemPackage
 
 enum NetworkFault: Sendable {
-    /// Packets get lost, each with this probability.
+    /// Each packet, or only each datagram, is dropped with this probability.
     case loss(Double, datagramsAlone: Bool)
     /// All packets to this member are dropped.
     case deaf(Int)
@@ -16,10 +16,11 @@ enum NetworkFault: Sendable {
     case split
 }
 
-/// One network namespace per member, linked by a veth pair to the benchmark's, which routes.
+/// The benchmark's network, with one network namespace per member.
 ///
-/// The namespaces and their processes end with the benchmark (see `enter`). Every packet between
-/// members crosses the benchmark's namespace once, where iptables rules inject the faults.
+/// A veth pair links each to the benchmark's own namespace, which routes all packets between
+/// members; iptables rules there inject the faults. The namespaces and their processes end with the
+/// benchmark (see `enter`).
 struct MembershipNetwork: Sendable {
     /// Whether faults can be imposed: they need `iptables`.
     let canFail: Bool

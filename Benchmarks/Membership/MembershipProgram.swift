@@ -44,7 +44,8 @@ struct MagpieMembership: MembershipProgram {
     let name = "magpie"
     private let daemon: String
 
-    /// Copies the daemon into a folder, so that it is installed like Serf.
+    /// Copies the daemon into a folder, so that it starts as fast as an installed program like
+    /// Serf.
     ///
     /// The linker writes out of order, which leaves its output in the page cache as single pages. A
     /// copy, or a file read from disk, is cached in large pieces and starts in 10% less time.
@@ -101,9 +102,9 @@ struct MagpieMembership: MembershipProgram {
     }
 }
 
-/// Serf's agent, from Debian's package.
+/// Serf's agent, from Debian's package, whose log has a line for each membership event.
 ///
-/// Source: Serf documentation, "Agent". Its log lines are its delegate's events.
+/// Source: Serf documentation, "Agent".
 struct SerfMembership: MembershipProgram {
     static let path = "/usr/bin/serf"
     let name = "serf"

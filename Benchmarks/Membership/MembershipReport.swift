@@ -1,6 +1,9 @@
 /// The goal for one figure of the membership benchmark (`Docs/Internals/Membership.md`).
 struct MembershipAim {
-    /// The upper bound on the median for times and loads, and on the worst trial for counts.
+    /// The largest value that meets the goal.
+    ///
+    /// For a time or a load it applies to the median of all trials, and for a count to the worst
+    /// trial.
     let limit: Double
     let isCount: Bool
 
@@ -39,7 +42,7 @@ struct MembershipReport {
     private var values: [String: [String: [Double]]] = [:]
     let nodes: Int
 
-    /// The times until a failure is noticed; their medians must not exceed Serf's.
+    /// The names of the figures for failure detection time, whose medians must not exceed Serf's.
     private static let detectionTimes: Set = [
         "kill_first_s", "kill_all_s", "silent_first_s", "silent_all_s", "split_noticed_s",
     ]

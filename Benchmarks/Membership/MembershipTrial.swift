@@ -201,7 +201,7 @@ struct MembershipTrial {
         try await watch("loss_30_false", under: .loss(0.3, datagramsAlone: false))
     }
 
-    /// Drops 30% of packets for 60 s; from 10 to 30 s afterwards no member may be shown as failed.
+    /// Drops 30% of packets for 60 s, and counts the members shown as failed 10 to 30 s after that.
     private mutating func overload() async throws {
         guard cluster.ledger.fullSince(among: cluster.running) != nil else {
             throw BenchFailure("overload: the member lists are incomplete before any loss")
@@ -253,7 +253,7 @@ struct MembershipTrial {
         }
     }
 
-    /// Floods a member with 10,000 forged datagrams per second that fail only authentication.
+    /// Floods a member with 10,000 datagrams per second that are well-formed but not authentic.
     private mutating func flood() async throws {
         let flooded = victim
         guard let header = try await cluster.header(ofPacketsFrom: 1) else { return }

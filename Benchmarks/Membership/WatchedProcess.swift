@@ -82,7 +82,9 @@ struct WatchedProcess: Sendable {
         (try? String(contentsOfFile: "/proc/\(id)/\(file)", encoding: .utf8)) ?? ""
     }
 
-    /// Reads a kernel counter from a line of names and a line of values, both prefixed by `family`.
+    /// Reads the counter `name` from a kernel statistics file.
+    ///
+    /// The file has two lines that start with `family`: the counters' names, and their values.
     private func counter(_ file: String, _ family: String, _ name: String) -> Double {
         let lines = text(file).split(separator: "\n").filter { $0.hasPrefix(family) }
             .map { $0.split(separator: " ") }

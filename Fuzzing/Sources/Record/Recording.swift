@@ -14,7 +14,7 @@ struct Recording {
 
     /// How many samples are written per decoder.
     private static let countMax = 2_000
-    /// About how many packets of a run are sampled; limited because every decoder tries each.
+    /// About how many packets are sampled per run; each is tried on every decoder, which is slow.
     private static let packetsMax = 4_000
 
     init() {
@@ -59,13 +59,15 @@ struct Recording {
         for place in stride(from: 0, to: run.packets.count, by: step) {
             let packet = run.packets[place]
             samples.insert(packet)
-            // The same packet with the cluster ID that the envelope decoder expects.
+            // Also add the packet with its cluster ID replaced by the one the envelope decoder
+            // expects.
             samples.insert(
                 packet.prefix(1) + Array("magpie!!".utf8) + packet.dropFirst(9))
-            // The message lies between header and signature, and may carry a payload.
+            // Also add the bare message, without header and signature; it may contain a payload.
             let message = packet.dropFirst(41).dropLast(Signature.sizeBytes)
             samples.insert(Array(message))
-            // Strip a datagram's 16-byte encryption tag; simulated encryption leaves plaintext.
+            // Also add it without a datagram's 16-byte encryption tag. The rest is plaintext,
+            // because the simulator does not really encrypt.
             samples.insert(Array(message.dropLast(16)))
             for channel in [Channel.datagram, .stream] {
                 guard let payload = GossipInspection.describe(packet, via: channel).payload else {
@@ -131,7 +133,7 @@ struct Recording {
             default: return "abcd"
             }
         }
-        // The schemas' properties are seeds too.
+        // Also make a seed input from each property of each schema.
         let inner = schemas.values.flatMap { schema in
             (schema["properties"] as? [String: [String: Any]] ?? [:]).values
         }

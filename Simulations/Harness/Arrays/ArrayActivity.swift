@@ -12,13 +12,13 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case hugeArrayCanceled
     /// An array has ended with more than one page of results.
     case arrayWithSeveralPages
-    /// An array was collected, leaving one interval of submission dots.
+    /// An array was garbage-collected.
     case arrayCollected
     /// The program of a chunk has started.
     case chunkStarted
     /// The program of a chunk that had run before has started again.
     case chunkRestarted
-    /// The program of a chunk that has `entries` has started.
+    /// A chunk has started whose array has per-member input texts (`entries`).
     case chunkWithEntries
     /// A chunk has failed, and has listed its failed members.
     case chunkPartlyFailed

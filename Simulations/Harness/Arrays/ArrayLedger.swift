@@ -27,9 +27,11 @@ package struct ArrayLedger: Sendable {
 
     // MARK: Queries
 
-    /// The ledger without the member cancels that were committed too late to affect the array.
+    /// A copy of the ledger without the member cancels that came too late to affect the array's
+    /// close.
     ///
-    /// All other closes still count, so an array close that ignores one is detected.
+    /// The copy keeps all other closes, so the checks still notice if the array's close ignores
+    /// one.
     package func settled(by cancels: FinalCancels?) -> ArrayLedger {
         guard let cancels else { return self }
         var ledger = ArrayLedger(spec)

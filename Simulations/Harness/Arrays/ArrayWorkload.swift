@@ -14,7 +14,7 @@ struct ArrayWorkload {
     }
 
     var random: SeededGenerator
-    /// The share of the run's tasks that chunks and dependents replace; 0 when there are none.
+    /// The fraction of the run's tasks that are chunks or dependents instead of plain tasks.
     private(set) var share = 0.0
     /// The sizes of the run's large and huge arrays.
     private(set) var rareSizes: [Size] = []
@@ -36,7 +36,8 @@ struct ArrayWorkload {
 
     /// Draws the array settings that the scenario leaves open.
     mutating func draw(for scenario: Scenario, hasOlderNodes: Bool) {
-        // Use fewer with older nodes, which delay most such submissions until the faults end.
+        // Use fewer arrays if some nodes run an older version, because most array submissions then
+        // have to wait until the faults end.
         share = scenario.arrayShare ?? (hasOlderNodes ? 0.1 : pick([0.2, 0.35, 0.5]))
         guard share > 0 else { return }
         let drawn = (random.happens(0.08), random.happens(0.12), random.happens(0.05))
@@ -82,7 +83,7 @@ struct ArrayWorkload {
         let rounds = (array.chunkCount + width - 1) / width
         if spec.restart == .always { spec.restart = .onFailure(restartsMax: 1) }
         if size == .ordinary, random.happens(0.3) { array.failuresMax = 1 + random.index(below: 4) }
-        // A huge array must be able to end, so its chunks never wait for a lost node.
+        // Rerun a huge array's chunks instead of waiting for a lost node, or it might never end.
         if size == .huge { spec.onPartition = .rerun }
         spec.array = array
         guard rounds > 2 || random.happens(0.8) else { return }

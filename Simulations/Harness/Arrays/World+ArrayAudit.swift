@@ -107,9 +107,10 @@ extension World {
         }
     }
 
-    /// Notes a closed chunk whose work folder a node may keep, because it was never stored.
+    /// Notes a closed chunk whose work folder was never stored, and so may still be on a node.
     ///
-    /// The chunk's row then stays even if the files are stored later: nothing else refers to them.
+    /// Such a chunk's row may stay even after the files are stored, since only the row refers to
+    /// them.
     func noteFolderRow(of chunk: TaskID, on machine: Machine) {
         guard arrayChecker.close(of: chunk) != nil, mayKeepFolder(chunk, on: machine) else {
             return
@@ -141,7 +142,7 @@ extension World {
         let parts = arrayChecker.parts(of: job.id)
         let origin = parts.birth(ofChunk: 0).origin
         let isCollected = checker.isCollected(job.id)
-        // A failed or lost chunk stays as long as its array.
+        // The row of a failed or lost chunk is kept until its array is collected.
         let staying = ledger.closes.filter { number, outcome in
             !isCollected
                 && ([.failed, .lost].contains(outcome.kind)

@@ -59,7 +59,9 @@ extension World {
         }
     }
 
-    /// Checks a chunk's close; it must be in the window, which bounds the cost of a stop.
+    /// Checks a chunk's close, including that the chunk is within the `parallelMax` window.
+    ///
+    /// Otherwise stopping an array could cost one close for each of its chunks.
     private func checkClose(_ close: CommittedClose, of chunk: ChunkID, _ job: Job) {
         guard let ledger = arrayChecker.ledgers[job.id] else { return }
         let outcome = close.outcome
@@ -75,7 +77,8 @@ extension World {
             submitted: WallTime(milliseconds: 0), reason: outcome.reason.message)
         let isStopped =
             job.isCancelRequested || ledger.hasTooManyFailures || hasCollectedParent(job)
-        // All chunks need the same trees, so one chunk's wait for them counts for the others.
+        // All chunks share their inputs, so if one timed out waiting for them, the others may fail
+        // too.
         checker.saw(
             status, wasCancelRequested: isStopped, lackedInputs: treeChecker.lackedInputs(job.id),
             by: "the lock, as \(name(chunk))", at: now)

@@ -48,7 +48,8 @@ extension World {
             planCancel(of: number, after: due)
             planRetry(of: number, after: due)
             planned.append(job)
-            // Some dependents come when their parents have ended, or are about to be collected.
+            // Sometimes pause for long, so that a dependent is submitted after its parents have
+            // ended, or just before they are collected.
             let pause: Duration = arrays.random.happens(0.1) ? .seconds(20) : .milliseconds(600)
             due = min(end, due + arrays.random.duration(upTo: pause).nanoseconds)
         }
@@ -75,7 +76,8 @@ extension World {
         queue.insert(.client(job.isHuge ? .insist(number) : .cancel(number)), at: due + delay)
     }
 
-    /// Repeats a huge array's cancel until it ends, since a cancel can be lost with a node's disk.
+    /// Cancels a huge array repeatedly until it ends, since a cancel can be lost with a node's
+    /// disk.
     func insistOnCancel(of number: Int) {
         let id = clients.jobs[number].id
         guard arrayChecker.close(of: id) == nil else { return }
@@ -112,7 +114,7 @@ extension World {
 
     func cancel(label: String) {
         guard let machine = anyMember() else { return }
-        // One label is canceled for a single submitter; others' tasks must be unaffected.
+        // Limit the cancel of the last label to one submitter, to test that others' tasks survive.
         let first = clients.jobs.first { $0.spec.labels == [label] }
         let submitter = label == ArrayWorkload.labels.last ? first?.spec.submitter : nil
         ask(
@@ -120,7 +122,7 @@ extension World {
             for: .bulkCancel)
     }
 
-    /// Records a bulk cancel's arrival, which may cancel the matching tasks submitted so far.
+    /// Records a bulk cancel's arrival, and marks the matching submitted tasks as asked to cancel.
     func noteBulkCancel(
         _ request: RequestID, _ filter: TaskFilter, of submitter: String?, at machine: Machine
     ) {
@@ -135,7 +137,8 @@ extension World {
         arrayChecker.bulkTargets[request] = open
     }
 
-    /// Checks that a bulk cancel lists every open match, and treats each as a single cancel.
+    /// Checks that a bulk cancel's reply lists all open matching tasks, and records each as
+    /// canceled.
     func canceledInBulk(_ request: RequestID, _ tasks: [TaskID], by machine: Machine) {
         for task in arrayChecker.bulkTargets.removeValue(forKey: request) ?? []
         where !tasks.contains(task) && machine.node?.task(task)?.state.isTerminal == false {

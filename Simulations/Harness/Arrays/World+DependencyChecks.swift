@@ -3,7 +3,7 @@ import Model
 
 /// Invariants of dependencies, checked against containers and the lock's closes.
 extension World {
-    /// Nothing starts before the closes of its parents are committed and meet their conditions.
+    /// Checks that a task starts only after its parents have closed as its dependencies require.
     func checkParents(of id: ContainerID, on machine: Machine) {
         guard arrays.share > 0, let job = job(owning: id.task) else { return }
         for dependency in job.spec.dependencies where dependency.condition != .start {
@@ -24,7 +24,7 @@ extension World {
         }
     }
 
-    /// A container gets exactly the outputs that the closes of its parents name.
+    /// Checks that a container gets exactly the outputs listed in its parents' closes.
     func checkImports(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard arrays.share > 0, let job = job(owning: id.task) else { return }
         let expected = imports(of: job)
@@ -52,9 +52,10 @@ extension World {
         }
     }
 
-    /// Whether a parent whose outputs a job imports could not store all of them, or has lost some.
+    /// Whether some outputs that a job imports from its parents were never stored, or are gone.
     ///
-    /// A node that does not know of a retry yet may collect the original array.
+    /// They can be gone if the parent is a retry of an array: a node that does not know of the
+    /// retry yet may collect the original array.
     func hasParentWithoutOutputs(_ job: Job) -> Bool {
         job.spec.dependencies.filter { $0.upload != nil }.contains { dependency in
             outputs(of: dependency.parent).contains { $0.failure != nil }
@@ -77,7 +78,7 @@ extension World {
 
     // MARK: Ends
 
-    /// Whether a close's reason names a parent that really is unmet or collected.
+    /// Whether the job's close blames a parent that really failed its condition or was collected.
     func isEndedByParents(_ job: Job, _ outcome: TaskOutcome) -> Bool {
         let named = job.spec.dependencies.filter { outcome.reason.message.contains("\($0.parent)") }
         switch outcome.kind {
@@ -89,7 +90,7 @@ extension World {
         return true
     }
 
-    /// A parent that keeps the job from ever starting, by its committed close or an ancestor's.
+    /// A parent whose condition can never be met, given how it or one of its ancestors has closed.
     func unmetParent(of job: Job) -> TaskID? { job.spec.dependencies.first(where: isUnmet)?.parent }
 
     /// Whether some node has collected one of the job's parents.
@@ -101,7 +102,7 @@ extension World {
         if let end = arrayChecker.close(of: dependency.parent)?.kind {
             return !World.isMet(dependency.condition, by: end)
         }
-        // A parent that can never start can never succeed.
+        // The parent is still open, but cannot succeed if one of its own parents is unmet.
         return dependency.condition == .success
             && job(of: dependency.parent).flatMap(unmetParent) != nil
     }
@@ -126,7 +127,7 @@ extension World {
         }
     }
 
-    /// Checks that the first node to drop a task knows no dependent that still needs it.
+    /// Checks that the first node to collect a task has no open dependent of it in its table.
     func checkDependents(ofDropped task: TaskID, by machine: Machine) {
         guard arrays.share > 0, arrayChecker.close(of: task) != nil,
             arrayChecker.isFirstDrop(of: task)

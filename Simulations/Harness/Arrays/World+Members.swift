@@ -5,9 +5,9 @@ import Model
 package enum MemberActivity: CaseIterable, Sendable {
     /// A dependent started while its parent had started and not ended.
     case startedBesideParent
-    /// An array member started after the same index of its parent array succeeded.
+    /// An array member started after the parent array's member with the same index succeeded.
     case startedAfterMember
-    /// A member was closed because its parent's same index had not succeeded.
+    /// A member was closed because the parent array's member with its index had not succeeded.
     case closedAfterMember
     /// A client canceled a single waiting array member.
     case canceledAlone
@@ -44,7 +44,8 @@ extension World {
                 job.spec.dependencies[index].condition = .start
             }
         }
-        // Every majority must have a machine that can run the task.
+        // Exclude a machine only if there are at least three, so that every majority still has one
+        // that can run the task.
         if machines.count > 2, job.spec.software == nil, job.spec.ranks == nil,
             members.random.happens(0.1)
         {
@@ -94,7 +95,8 @@ extension World {
         }
     }
 
-    /// Whether a close cancels one member without running it; reports a violation if unjustified.
+    /// Whether a close cancels one array member without running it; also checks that it had a
+    /// cause.
     func isMemberCancel(_ outcome: TaskOutcome, of chunk: ChunkID, _ job: Job) -> Bool {
         guard case .memberCanceled = outcome.reason.cause else {
             return !job.parents(.member).isEmpty && isEndedByParents(job, outcome)

@@ -15,7 +15,9 @@ extension World {
         queue.insert(.client(.retryArray(number)), at: due + World.retryPollTime)
     }
 
-    /// Resubmits an ended array's incomplete members, and a task that imports all files.
+    /// Once an array has ended, resubmits its incomplete members as a new array.
+    ///
+    /// It also submits a task that imports the outputs of both arrays.
     func retryArray(_ number: Int) {
         let original = clients.jobs[number]
         guard isSafetyPhase, let array = original.spec.array else { return }
@@ -55,7 +57,7 @@ extension World {
         }
     }
 
-    /// Checks that the first node to drop an array has no retry of it that is still kept.
+    /// Checks that the first node to collect an array knows no uncollected retry of that array.
     func checkRetries(ofDropped array: TaskID, by machine: Machine) {
         let kept = retries(of: array, on: machine).first { !arrayChecker.isDropped($0.id) }
         guard let kept else { return }

@@ -20,7 +20,8 @@ struct CheckpointLedger {
         var finalAsked: Int64?
         /// Whether storing the final checkpoint failed, such as on a full disk.
         var wasFinalRefused = false
-        /// The possibly torn folder that was set aside, and the daemon instance that was notified.
+        /// The folder that was set aside as possibly half-written, and the daemon instance told of
+        /// it.
         var setAside: (tree: FileTree, instance: UInt64)?
         /// The checkpoint merged from all ranks' final folders.
         var finalRound: FileTree?
@@ -47,7 +48,7 @@ struct CheckpointLedger {
         return true
     }
 
-    /// The highest checkpoint that was recorded before this time.
+    /// The task's latest checkpoint among those recorded before `time`.
     func newest(of task: TaskID, before time: Int64) -> Entry? {
         entries[task]?.filter { $0.time < time }.max { $0.checkpoint < $1.checkpoint }
     }

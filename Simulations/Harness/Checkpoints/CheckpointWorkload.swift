@@ -45,7 +45,8 @@ struct CheckpointWorkload {
         deaf.map { $0.machine == machine && now < $0.until } ?? false
     }
 
-    /// Often changes a dependency on a parent with checkpoints to import its files after any end.
+    /// If the parent has checkpoints, usually makes the dependency import its files however it
+    /// ends.
     mutating func take(from parent: Job, by dependency: Dependency) -> Dependency {
         guard parent.spec.checkpoint != nil, parent.spec.array == nil, random.happens(0.7) else {
             return dependency

@@ -12,7 +12,8 @@ extension World {
         if isSafetyPhase, faults.has(.oneway) {
             checkpoints.granted(to: machine.index, among: machines.count, at: now)
         }
-        // Without faults every copy succeeds, and only a release frees a task.
+        // In a run without faults, a task is granted again only after its holder released it. The
+        // holder must have copied the newest checkpoint to a second disk before that.
         guard faults.kinds.isEmpty, machines.count > 1,
             let newest = checkpointLedger.newest(of: claim.task, before: .max)?.checkpoint,
             disks.count(where: { $0.blobs.has(newest.tree.digest) }) < 2
@@ -20,7 +21,7 @@ extension World {
         checker.fail("task \(claim.task) was released before its checkpoint had a copy", at: now)
     }
 
-    /// A container gets only a checkpoint that is on its node, whole, and of the right task.
+    /// Checks that a container's checkpoint is on its node, is whole, and belongs to `task`.
     func checkWhole(_ tree: BlobDigest, of task: TaskID, for id: ContainerID, on machine: Machine) {
         guard case .checkpoint(let source, _, let isWhole)? = files.library.source(of: tree),
             source.task == task, machine.blobs.has(tree)
@@ -31,13 +32,15 @@ extension World {
         checker.fail("\(machine.name) created \(id) from a half-written checkpoint", at: now)
     }
 
-    /// Checks that an attempt's row names its starting checkpoint, and flags a stale one.
+    /// Checks that an attempt's row names the checkpoint it starts from, with a warning if it is
+    /// stale.
     func checkResumption(of id: ContainerID, on machine: Machine) {
         guard let attempt = checkpointLedger.attempts[id], let status = machine.node?.task(id.task)
         else { return }
         let restored = attempt.folder.restored
         let row = status.attempts.last { $0.token == id.token }
-        // Another node may have marked the row as ended; the lease then ends the attempt.
+        // Skip a row that another node has marked as ended; that attempt stops when its lease
+        // expires.
         guard row?.phase.isTerminal != true else { return }
         guard let start = row?.start, start.time == restored?.time else {
             return checker.fail("\(machine.name) does not say where \(id) begins", at: now)
@@ -53,7 +56,8 @@ extension World {
             }
             checker.fail("\(machine.name) gave up on the checkpoint of \(id) too early", at: now)
         case nil:
-            // A duplicate node replies under the original's identity, with older state.
+            // Skip runs with a duplicate node, which may answer for the original with outdated
+            // state.
             guard !wasCopyAround, let granted = checkpointLedger.grants[id],
                 let newest = checkpointLedger.newest(of: id.task, before: granted),
                 restored.map({ $0 < newest.checkpoint }) ?? true,
@@ -65,7 +69,11 @@ extension World {
         }
     }
 
-    /// Whether the node can miss this checkpoint, as the lock does not count preempted attempts.
+    /// Whether the node cannot know of this checkpoint, because it may come from a preempted
+    /// attempt.
+    ///
+    /// The lock does not count preempted attempts, so a node that lacks one's row cannot notice
+    /// that.
     private func isBeyondKnowing(
         _ entry: CheckpointLedger.Entry, _ status: TaskStatus, on machine: Machine
     ) -> Bool {
@@ -134,7 +142,9 @@ extension World {
         return waited * VirtualClock.rateMax >= blobTiming.storeWait
     }
 
-    /// Checks that a checkpoint is whole, and a periodic one on two disks if its node has peers.
+    /// Checks that a recorded checkpoint is whole.
+    ///
+    /// A periodic checkpoint must also be on two disks if its node has peers.
     private func checkRecord(_ checkpoint: Checkpoint, of task: TaskID, on machine: Machine) {
         if case .checkpoint(_, _, isWhole: false)? = files.library.source(
             of: checkpoint.tree.digest)
@@ -157,7 +167,7 @@ extension World {
         checker.fail("\(machine.name) recorded a checkpoint of \(id) that has no copy", at: now)
     }
 
-    /// Checks that when a node reports a planned stop, its table has the program's last save.
+    /// Checks that a node reports a planned stop only once the program's last save is in its table.
     private func checkFinal(
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ newest: Checkpoint?,
         on machine: Machine

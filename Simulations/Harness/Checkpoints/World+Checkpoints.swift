@@ -82,7 +82,9 @@ extension World {
         return .stored(tree)
     }
 
-    /// A small checkpoint size if the blob budget is tight, since open tasks pin their checkpoints.
+    /// The size of checkpoints if the blob budget is tight; `nil` for the usual size.
+    ///
+    /// It is small because the checkpoints of open tasks cannot be evicted.
     var checkpointSizeBytes: UInt64? { files.isBudgetTight ? 10_000 : nil }
 
     /// The tree of a folder's content; `nil` for an empty one.

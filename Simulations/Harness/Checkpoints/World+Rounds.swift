@@ -3,7 +3,8 @@ import Model
 
 /// Simulates the checkpoint rounds of ranks, and checks that each is a consistent snapshot.
 ///
-/// Ranks save at different paces, so a skipped step soon merges folders of different times.
+/// Ranks save at different paces. If the core skipped a step of a round, it would soon merge
+/// folders from different times, and the check would fail.
 extension World {
     /// Performs one step of a checkpoint round.
     func storeStep(

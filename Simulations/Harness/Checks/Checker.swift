@@ -37,7 +37,7 @@ package struct Checker: Sendable {
 
     // MARK: Claims
 
-    /// Tokens rise strictly per task, and so no token is ever granted twice.
+    /// Records a grant, and checks that its token is larger than the task's previous one.
     package mutating func granted(
         _ task: TaskID, _ token: FencingToken, to node: String, at time: Int64
     ) {
@@ -99,7 +99,7 @@ package struct Checker: Sendable {
         for task in collected.keys { collected[task]?.remove(node) }
     }
 
-    /// Voters that have applied the log up to the same index have the same table.
+    /// Checks that voters that have applied the log up to the same index have the same table.
     package mutating func applied(
         _ index: UInt64, generation: UInt32 = 1, _ digest: UInt64, by node: String, at time: Int64
     ) {
@@ -147,7 +147,7 @@ package struct Checker: Sendable {
                 "task \(id.task) started on \(node) with token \(id.token) after it ran with \(last)",
                 at: time)
         }
-        // A lost attempt may resume on a node that was suspended, until its lease ends.
+        // An attempt declared lost while its machine was suspended may run on until its lease ends.
         let goesOn = started[id.task] == id.token && outcomes[id.task] == .lost
         if !isOver, !goesOn, let end = outcomes[id.task] {
             fail(
@@ -245,7 +245,8 @@ package struct Checker: Sendable {
 
     /// Whether an attempt really exited, or failed to start, with the status's exit code.
     ///
-    /// Code 0 is a failure only with a timeout, which may have expired just as the program ended.
+    /// Exit code 0 counts as a failure only if the task has a timeout, which may have expired just
+    /// as the program ended.
     private func hasFailed(_ status: TaskStatus) -> Bool {
         guard let code = status.exit?.code else { return false }
         if Behaviour(of: status.spec).startFailure?.code == code { return true }

@@ -22,9 +22,10 @@ package struct HistoryChecker: Sendable {
         if ends[task] == nil { ends[task] = time }
     }
 
-    /// Judges the collection of a task; `nil` when it has not ended.
+    /// Decides whether a task may be collected at `time`; `nil` if it has not ended.
     ///
-    /// Nodes order ends by wall clocks that may disagree, so any other end counts as a newer one.
+    /// For the history cap, every other ended task counts as newer than this one, because nodes
+    /// order ends by wall clocks that may disagree.
     package func judge(
         _ task: TaskID, retention: Duration, cap: (countMax: Int, keptAtLeast: Duration)?,
         at time: Int64

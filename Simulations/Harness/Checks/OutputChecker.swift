@@ -21,7 +21,7 @@ package struct OutputChecker: Sendable {
     /// How long a node waits at least for its outputs to be stored, in nanoseconds.
     private let storeWait: Int64
     private var attempts: [ContainerID: Attempt] = [:]
-    /// The newest claim on each task, and the attempt whose result it would close the task with.
+    /// For each task, its newest claim, and the attempt whose result that claim would commit.
     private var claims: [TaskID: (token: FencingToken, closes: FencingToken?)] = [:]
     private var confirmed: [TaskID: AttemptOutputs] = [:]
 
@@ -73,7 +73,8 @@ package struct OutputChecker: Sendable {
 
     /// Checks the outputs that a node shows for an ended task; returns the problem, if any.
     ///
-    /// Without `storesLogs`, a task without files may lack its log because of an older member.
+    /// If `storesLogs` is false, some member runs an older version, so a task without files may
+    /// have no stored log.
     package mutating func saw(_ status: TaskStatus, storesLogs: Bool, at time: Int64) -> String? {
         if status.isUnconfirmed { return foreignTrees(in: status, of: status.token) }
         let (known, committed) = (confirmed[status.id], status.outputs.committed)
@@ -108,14 +109,18 @@ package struct OutputChecker: Sendable {
     /// Whether the blob store has ever answered for this attempt.
     package func wasStored(_ id: ContainerID) -> Bool { attempts[id]?.answers.isEmpty == false }
 
-    /// Whether the attempt stored these outputs, or they are empty and it may have stored none.
+    /// Whether a node may show these outputs for the attempt.
+    ///
+    /// It may if the attempt stored them, or if they are empty and storing never finished in time.
     package func mayShow(_ outputs: AttemptOutputs, of id: ContainerID) -> Bool {
         let attempt = attempts[id] ?? Attempt()
         return attempt.answers.contains(outputs)
             || outputs.trees.isEmpty && (attempt.answers.isEmpty || attempt.wasLate)
     }
 
-    /// Checks that outputs from an attempt's row were stored, and the task is canceled or lost.
+    /// Checks outputs that a node took from an attempt's row instead of from the task's close.
+    ///
+    /// The task must be canceled or lost, and one of its attempts must have stored them.
     private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
         guard status.state == .canceled || status.state == .lost || status.isCanceledMember else {
             return "its outputs are not those of its close"
@@ -132,7 +137,8 @@ package struct OutputChecker: Sendable {
 
     /// Checks that a canceled task shows the files of its last started attempt.
     ///
-    /// This holds whichever node closed it. Chunks are exempt: their attempt may be synthesised.
+    /// This holds whichever node closed the task. Chunks are exempt, because the attempt in a
+    /// chunk's status may be synthesised.
     private func droppedOutputs(of status: TaskStatus) -> String? {
         guard status.state == .canceled, status.outputs.isEmpty, status.spec.chunk == nil,
             let last = status.attempts.last(where: { $0.started != nil }), last.phase > .lost,
@@ -150,11 +156,12 @@ package struct OutputChecker: Sendable {
             ? nil : "its outputs are not those of its attempt \(token)"
     }
 
-    /// Whether the attempt has reported this outcome; any node can cancel a task or declare it lost.
+    /// Whether the task's outcome was reported by this attempt itself.
     ///
-    /// A daemon that died while storing may report only after its lease has expired. By then another
-    /// node can have asked the lock to close the canceled task. A container can also vanish while it
-    /// is being canceled.
+    /// Any node can cancel a task or declare it lost, so those outcomes need not come from the
+    /// attempt. In particular, if a daemon dies while storing outputs, another node may close the
+    /// canceled task before the daemon reports. A container can also vanish while it is being
+    /// canceled.
     private func isOwnOutcome(_ status: TaskStatus, of token: FencingToken) -> Bool {
         let attempt = attempts[ContainerID(task: status.id, token: token)]
         return switch status.state {

@@ -8,7 +8,7 @@ struct TreeChecker {
     private var longAbsent: Set<Int> = []
     private var created: Set<ContainerID> = []
     private var withoutInputs: Set<TaskID> = []
-    /// Submissions that must be refused, each with the older member that its node knew.
+    /// Submissions that must be refused, each with the name of the member whose version is too old.
     private var doomed: [RequestID: String] = [:]
 
     mutating func removed(_ tree: BlobDigest, at time: Int64) { lastRemovals[tree] = time }
@@ -47,7 +47,7 @@ struct TreeChecker {
         doomed[request] = member
     }
 
-    /// The older member because of which a request must be refused.
+    /// Removes and returns the too-old member that is the reason to refuse a request.
     mutating func takeOlderMember(for request: RequestID) -> String? {
         doomed.removeValue(forKey: request)
     }

@@ -8,11 +8,11 @@ struct DeviceWorkload {
     /// The GPUs of every machine; a daemon offers some of them.
     static let installed = (0..<4).map { Device(resource: ResourceCounts.gpu, name: "gpu=\($0)") }
 
-    /// The most of a resource that a task asks for, and the least that a node offers.
+    /// The largest count of a resource that a task asks for; every node offers at least this many.
     private static let requestMax = 2
 
     private var random: SeededGenerator
-    /// Decides when a running daemon's GPUs change.
+    /// The random generator for changes to a running daemon's GPUs.
     private var changes: SeededGenerator
     private var isOn = false
 
@@ -35,7 +35,7 @@ struct DeviceWorkload {
         }
     }
 
-    /// Sets what a starting daemon offers: each time other devices, in another order.
+    /// Draws the licence count and the GPUs, in random order, that a starting daemon offers.
     mutating func equip(_ configuration: inout NodeConfiguration) {
         guard isOn else { return }
         let gpuCount = Self.requestMax + random.index(below: 3)

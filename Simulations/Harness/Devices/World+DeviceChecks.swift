@@ -41,7 +41,8 @@ extension World {
             checker.fail(
                 "\(device.name) of \(machine.name) has two holders: \(other) and \(id)", at: now)
         }
-        // Adopted containers may already exceed the offer, but a new one must not add to that.
+        // Adopted containers may already use more than the node offers, so check only the resources
+        // that the new container asks for.
         for name in new.counts.entries.map(\.name) where used[name] > machine.offer.counts[name] {
             checker.fail(
                 "\(machine.name) exceeds its count of \(name): \(used[name]) of "

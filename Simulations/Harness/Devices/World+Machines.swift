@@ -10,13 +10,14 @@ struct MachineWorkload {
         var instance: UInt64 = 0
         var isUnmounted = false
         var busy: Set<Device> = []
-        /// The claims granted while the mount, and so the GPU driver, was missing.
+        /// The claims granted while the machine's mount and GPU driver were missing.
         var unmountedClaims: Set<ContainerID> = []
         /// For each claim, the GPUs that have been busy ever since its grant.
         var busySinceGrant: [ContainerID: Set<Device>] = [:]
         /// When the daemon created each member of the `sweep` array.
         var members: [ContainerID: Int64] = [:]
-        /// Whether backoff required the daemon's last claim request to omit the `sweep` array.
+        /// Whether the daemon should have been backing off from the `sweep` array at its last claim
+        /// request.
         var hadToBackOff = false
     }
 
@@ -93,7 +94,7 @@ extension World {
         let isUnmounted = isSafetyPhase && lab.random.happens(0.3)
         guard isUnmounted != lab[machine].isUnmounted else { return }
         lab[machine].isUnmounted = isUnmounted
-        // The GPUs' driver comes and goes with the mount.
+        // Report a GPU driver fault whenever the mount is missing.
         let faults = [
             MachineFault(.unmounted, MachineWorkload.folder),
             MachineFault(machine.index.isMultiple(of: 2) ? .gpuDriverMismatch : .gpuDriverAwaited),

@@ -30,14 +30,15 @@ extension World {
         queue.insert(.client(.maintain), at: now)
     }
 
-    /// Drains or resumes some node; after the faults, waits for each drain to finish and resumes it.
+    /// Drains or resumes a random node; after the faults, resumes each node once it is drained.
     func maintain() {
         let pause = drains.random.duration(upTo: .seconds(2) * scenario.absenceScale)
         queue.insert(.client(.maintain), at: now + pause.nanoseconds)
         for machine in machines where drain(on: machine) != nil && machine.node != nil {
             if machine.frozenUntil <= now { sendInventory(of: machine) }
             guard !isSafetyPhase else { continue }
-            // Ask the node: a full disk may have kept it from saving the drain's completion.
+            // Prefer the node's own status to its disk, which may have been too full to record that
+            // the drain is complete.
             let own = machine.node?.nodes(at: .zero).first { $0.id == machine.key.id }
             let isDrained = (own?.drain ?? drain(on: machine))?.isComplete == true
             let command: DrainCommand = isDrained ? .resume : .start()
@@ -79,10 +80,10 @@ extension World {
         checker.fail("\(machine.name) claimed tasks although it is \(drain.stateName)", at: now)
     }
 
-    /// Only a forced drain stops a task that may not run again.
+    /// Checks that only a forced drain stops a task that is not allowed to run again.
     func checkMove(of id: ContainerID, on machine: Machine) {
         counts.drainMoves += 1
-        // A restarted daemon repeats the stop.
+        // Check each container only once, since a restarted daemon repeats the stop.
         if drains.moved.insert(id).inserted { checkSaved(id, on: machine) }
         guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,
             case let used = task.attempt - task.attempts.count(where: { $0.preemptedFor != nil }),
@@ -93,7 +94,8 @@ extension World {
 
     /// Checks that only a forced drain stops a task whose checkpoint cannot be stored or copied.
     private func checkSaved(_ id: ContainerID, on machine: Machine) {
-        // Only attempt 1 is checked: a later attempt's warning may concern an earlier one.
+        // Check only the first attempt, since later the task's checkpoint warning may be left over
+        // from an earlier attempt.
         guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,
             task.attempt == 1, !task.spec.isPreemptible, let cause = task.checkpointWarning?.cause,
             [.noSpace, .tooLarge, .failed, .timedOut, .notCopied].contains(cause)
@@ -101,7 +103,7 @@ extension World {
         checker.fail("\(machine.name) was drained of \(id), whose checkpoint is not safe", at: now)
     }
 
-    /// Nothing runs on a node that records that it is drained.
+    /// Checks that no container is running when a node writes to disk that it is drained.
     func checkDrainRow(_ key: [UInt8], _ value: [UInt8], by machine: Machine) {
         guard key == World.drainKey, (try? NodeDrain(decoding: value))?.isComplete == true else {
             return

@@ -1,6 +1,6 @@
 /// File events that a run counts, to show that its checks were exercised.
 package enum FileActivity: String, Sendable, CaseIterable {
-    /// The disks with a task's inputs were counted at its acknowledgement.
+    /// A task was acknowledged, and the number of disks with its inputs was checked.
     case inputsAcknowledged
     /// A task with files was refused because its node knew an older member.
     case refusedForOlderMember
@@ -42,7 +42,7 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case softwareRun
     /// A node was told that it lacks a system file.
     case systemFileMissed
-    /// A node without a task's data won its first claim, and its data delay was checked.
+    /// A task's first claim went to a node without its data, and that node's wait was checked.
     case dataAwaited
     /// A periodic checkpoint was recorded, and its copies were counted.
     case checkpointRecorded

@@ -12,7 +12,8 @@ struct ResultWorkload {
     var released: Set<TaskID> = []
     /// The trees of which a copy was damaged.
     var damaged: Set<BlobDigest> = []
-    /// The dropped results that their tasks show as removed; `true` if the disk was full.
+    /// The dropped result trees that their tasks show as removed, and whether the disk was full
+    /// then.
     var told: [BlobDigest: Bool] = [:]
     /// The results in `told` whose last copy was dropped.
     var gone: [BlobDigest] = []
@@ -24,7 +25,10 @@ struct ResultWorkload {
 
     init(seed: UInt64) { random = SeededGenerator(seed: Digest.mix(Digest.start &+ 66, seed)) }
 
-    /// Draws the disk size; pinned trees may exceed it, and only a full-disk fault fails writes.
+    /// Draws the disk capacity that nodes are told.
+    ///
+    /// It is not enforced: pinned trees may exceed it, and writes fail only during a full-disk
+    /// fault.
     mutating func draw(for scenario: Scenario, isBudgetTight: Bool) {
         let drawn = (isSmall: random.happens(0.6), isStrict: random.happens(0.5))
         let isSmall = scenario.hasSmallDisks ?? (isBudgetTight && drawn.isSmall)

@@ -17,7 +17,8 @@ enum TreeSource: Hashable {
     case snapshot(ContainerID, SnapshotID)
     /// The checkpoint folder after an attempt's save, or in the middle of it.
     ///
-    /// For a task with ranks it is merged, and is whole if all its parts existed at the same time.
+    /// For a task with ranks, the tree is merged from all ranks' folders. It is whole if the ranks
+    /// all had those contents at the same moment.
     case checkpoint(ContainerID, save: Int, isWhole: Bool)
     /// One rank's folder in a checkpoint round.
     case part(ContainerID, save: Int, isWhole: Bool)
@@ -30,7 +31,7 @@ struct TreeLibrary {
 
     /// The largest ordinary tree.
     static let sizeBytesMax = 2 << 20
-    /// One tree in this many is `largeFactor` times as large, so that faults interrupt its transfer.
+    /// One in this many trees is enlarged by `largeFactor`, so that faults can hit its transfer.
     private static let largeInterval = 12
     private static let largeFactor = 8
 

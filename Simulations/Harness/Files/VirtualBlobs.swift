@@ -32,7 +32,7 @@ package struct VirtualBlobs: Sendable {
         return stored
     }
 
-    /// Removes a tree unless it was stored again since; returns whether it was removed.
+    /// Removes a tree unless it has been stored again under a newer serial; returns whether it did.
     package mutating func drop(_ tree: StoredTree) -> Bool {
         guard trees[tree.digest]?.tree.serial == tree.serial else { return false }
         trees[tree.digest] = nil

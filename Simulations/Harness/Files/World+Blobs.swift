@@ -155,10 +155,10 @@ extension World {
             let lifetime = files.random.nanoseconds(.seconds(1), .seconds(10))
             if files.random.happens(0.7) { schedule(.expireLog(id), on: machine, after: lifetime) }
         }
-        // A scheduling study counts only the bytes of inputs.
+        // Produce no output files in a scheduling study, which measures only the bytes of inputs.
         if hasFiles, !isStudy {
             let tree = files.library.tree(of: .outputs(id))
-            // Derive the result from the digest, so that storing again gives the same one.
+            // Let the digest decide how storing turns out, so that a repeat gives the same outcome.
             switch tree.digest.bytes[0] % 16 {
             case 0: outputs.failure = "a file is too large"
             case 1, 2: break

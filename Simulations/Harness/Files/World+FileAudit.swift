@@ -20,7 +20,7 @@ extension World {
         checkAnswers()
         guard files.awaitsCleanup else { return }
         var keptTime = isCollecting ? clients.shortestKeeping : .zero
-        // A task collected during its trees' grace period starts that period again.
+        // Allow extra time, because collecting a task restarts the grace period of its trees.
         if blobTiming.unnamedGrace >= clients.retention { keptTime = clients.retention }
         demand(
             within: keptTime * (1 + ResultWorkload.retentionFactor) + blobTiming.unnamedGrace
@@ -39,9 +39,9 @@ extension World {
         }
     }
 
-    /// A needed tree that has survived on one node alone.
+    /// Describes a needed tree that is on only one node, if any.
     private var missingCopy: String? {
-        // Evicted trees are not copied again.
+        // Skip the check if any node may have evicted trees, since those are not copied again.
         guard machines.count > 1, !treeChecker.wasAnyNearlyFull else { return nil }
         for job in clients.jobs where job.leavesTrees && !isExcused(job) {
             for tree in neededTrees(of: job) + keptCheckpoints(of: job)
@@ -57,7 +57,8 @@ extension World {
         for machine in machines {
             let named = Set(machine.node?.ask { $0.namedTrees } ?? [])
             for tree in machine.blobs.inventory where need(of: tree.digest, on: machine) == nil {
-                // A superseded attempt's row refers to its log for as long as the task is kept.
+                // Allow a tree that a kept task still refers to, such as a superseded attempt's
+                // log.
                 if named.contains(tree.digest), isOfKeptTask(tree.digest, on: machine) { continue }
                 return
                     "\(machine.name) still has the tree \(tree.digest.short), which no task needs"
@@ -66,7 +67,7 @@ extension World {
         return nil
     }
 
-    /// A node that keeps more ended tasks than the history allows.
+    /// Describes a node that keeps more ended tasks than the history limit allows, if any.
     private var excessHistory: String? {
         guard let countMax = clients.historyCap?.countMax else { return nil }
         for machine in machines {

@@ -66,7 +66,7 @@ extension World {
 
     /// Checks that outputs are stored after the program ends, and before its folder is removed.
     ///
-    /// A log alone needs only the container, since it is not in the writable layer.
+    /// If only the log is stored, the container must exist but its writable layer may be gone.
     func checkStoring(of id: ContainerID, hasFiles: Bool, on machine: Machine) {
         guard !isStudy else { return }
         outputChecker.asked(id, at: now)
@@ -118,7 +118,8 @@ extension World {
         if outputChecker.isClosedBySuccessor(status.id) { count(.outputsClosedBySuccessor) }
     }
 
-    /// A task fails for lost inputs only after the whole wait, and only if no node could send them.
+    /// Checks that a task fails for lost inputs only after the full wait, and if no peer could send
+    /// them.
     private func checkLoss(of inputs: [BlobDigest], for task: TaskID, on machine: Machine) {
         count(.inputsLost)
         let claimed = job(of: task)?.claimed ?? arrayChecker.firstClaim(of: task)
@@ -167,10 +168,10 @@ extension World {
         }
     }
 
-    /// Inputs that a node must evict before any outputs.
+    /// An ended task's input tree that the node should have evicted before any outputs, if any.
     ///
-    /// A node spares a tree that it has just promised to a peer, and faults cause such promises at any
-    /// time. So the order is checked only in runs without faults.
+    /// A node does not evict a tree that it has just promised to a peer, and faults can cause such
+    /// promises at any time. So the eviction order is checked only in runs without faults.
     private func spareInputs(on machine: Machine, except dropped: [BlobDigest]) -> BlobDigest? {
         guard faults.kinds.isEmpty else { return nil }
         let latest = now - 2 * blobTiming.evictionGrace.nanoseconds

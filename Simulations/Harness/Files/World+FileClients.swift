@@ -22,9 +22,10 @@ extension World {
     func upload(for number: Int, to machine: Machine) -> Bool {
         let job = clients.jobs[number]
         guard let first = job.uploads.first, features(of: machine) >= .files else { return true }
-        // Without the upload the node must refuse the task, unless it has the tree already.
+        // Sometimes skip the upload. The node must then refuse the task, unless it has the tree.
         if isSafetyPhase, files.random.happens(0.05) {
-            // A real client always asks which blobs are missing, so a new daemon loads its store.
+            // Still make the daemon load its blob store, as a real client's query for missing blobs
+            // would.
             sendInventory(of: machine)
             return true
         }
@@ -149,7 +150,8 @@ extension World {
         guard mustBeWhole, !checker.isCollected(array ?? id.task), !treeChecker.wasAnyNearlyFull,
             let tree = outputChecker.outputs(of: id.task)?.log?.digest,
             machines.contains(where: { $0.blobs.has(tree) }),
-            // A task that was acknowledged with one copy is gone with that disk.
+            // Some node must still know the task; if it was on only one disk, it is lost with that
+            // disk.
             machines.contains(where: { $0.node?.ask { $0.spec(of: array ?? id.task) } != nil })
         else { return }
         checker.fail("\(machine.name) did not return the whole log of \(id): \(reply)", at: now)

@@ -69,7 +69,8 @@ extension World {
         }
         let attempts = node.task(id.task)?.attempts
         let state = attempts?.last { $0.token == id.token }?.folder?.entry.state
-        // A record shows only its newest attempts, and a disk that was rolled back may lack a row.
+        // Skip an attempt whose row is missing: a record shows only its newest attempts, and a
+        // rolled-back disk may have lost the row.
         if let attempts, !attempts.contains(where: { $0.token == id.token }) { return }
         if state == .discarded, results.released.contains(job.id) || timed.runs[job.id] != nil {
             return count(.folderDiscarded)

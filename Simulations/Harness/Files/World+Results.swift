@@ -79,7 +79,7 @@ extension World {
             results.gone.append(tree)
             return count(.resultRemoved)
         }
-        // The copy that the node counted on may have been destroyed since.
+        // Excuse the node if it relied on a copy elsewhere that a fault may have destroyed since.
         guard !results.damaged.contains(tree), lastLoss < arrival, !isExcused(job),
             !treeChecker.wasAway(machine.index)
         else { return }
@@ -130,7 +130,7 @@ extension World {
         return machine.node?.ask { chunk.flatMap($0.chunk) ?? $0.task(task) }
     }
 
-    /// The task or chunk that owns this output or last checkpoint, unless released or collected.
+    /// The task or chunk whose unfetched result (outputs or last checkpoint) is this tree, if any.
     private func awaitedOwner(of tree: BlobDigest, on machine: Machine) -> (TaskID, Job)? {
         let task: TaskID
         switch files.library.source(of: tree) {

@@ -16,7 +16,7 @@ struct LimitWorkload {
         random = SeededGenerator(seed: seed ^ 0x7175_6F74_6173_2121)
     }
 
-    /// A change of one or two limits, small enough to hold tasks back.
+    /// Draws a change of one or two limits, to values low enough to make tasks wait.
     mutating func drawChange() -> LimitChange {
         var change = LimitChange(
             submitter: ["ana", "ana", "ben", nil][random.index(below: 4)], [:])
@@ -96,7 +96,9 @@ extension World {
         }
     }
 
-    /// Checks a node's usage totals against a recount; an ended task could block others for ever.
+    /// Checks a node's usage totals against a recount.
+    ///
+    /// An ended task that is still counted could block its submitter's other tasks for ever.
     func checkLimitCounts(of machine: Machine) {
         guard limits.isOn, let audit = machine.node?.limitAudit, audit.isInForce,
             audit.counted != audit.held

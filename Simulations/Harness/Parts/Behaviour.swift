@@ -2,15 +2,19 @@ package import Model
 
 /// A virtual program's behaviour, derived only from its command so that all attempts are alike.
 ///
-/// `sleep SECONDS [CODE]` runs that long and exits with CODE (default 0), or at once when stopped;
-/// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory; `busy
-/// SECONDS` uses more than it reserves; `members SECONDS N` runs that long for each member of its
-/// chunk, and fails for every index that is a multiple of N (none for 0); any other command does
-/// not exist. A trailing `-v` writes a log. With checkpoints, a program that obeys a stop saves
-/// first, and exits with 0.
+/// - `sleep SECONDS [CODE]` runs that long and exits with CODE (default 0), or at once when
+///   stopped.
+/// - `stubborn SECONDS` ignores SIGTERM.
+/// - `exit CODE` ends at once.
+/// - `hog` runs out of memory.
+/// - `busy SECONDS` uses more CPU than it reserves.
+/// - `members SECONDS N` runs that long for each member of its chunk, and fails for every index
+///   that is a multiple of N (none for 0).
+/// - `mpi SECONDS RANK` runs up to that long, differently on each rank; RANK fails, if it exists.
+///   Under a launcher the other ranks idle.
 ///
-/// `mpi SECONDS RANK` runs up to that long, differently on each rank; RANK fails, if it exists.
-/// Under a launcher the other ranks idle.
+/// Any other command fails to start. A trailing `-v` writes a log. With checkpoints, a program that
+/// obeys a stop saves first, and exits with 0.
 package struct Behaviour: Hashable, Sendable {
     /// How long the program runs unless it is stopped.
     package var runTime: Duration = .milliseconds(1)
@@ -74,9 +78,9 @@ package struct Behaviour: Hashable, Sendable {
         }
     }
 
-    /// The members that did not succeed when a chunk of several ends with this status.
+    /// The members that did not succeed when a chunk with several members ends with this status.
     ///
-    /// A killed chunk is assumed to have got halfway.
+    /// A killed chunk is assumed to have run the first half of its members.
     package func failedMembers(after end: ExitStatus) -> MemberBitmap? {
         guard members.count > 1, end.code != 0 else { return nil }
         let reached = end == exit && failureInterval > 0 ? members.count : members.count / 2

@@ -2,7 +2,7 @@
 ///
 /// A 4-ary heap of 16-byte keys; the events themselves are never moved.
 package struct EventQueue<Event> {
-    /// A heap key: the time, then the insertion count in the upper bits of `place`.
+    /// A heap key, ordered by time and then by insertion number (the upper bits of `place`).
     private struct Key {
         var time: Int64
         var place: UInt64

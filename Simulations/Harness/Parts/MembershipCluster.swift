@@ -199,7 +199,8 @@ package final class MembershipCluster {
             guard !silent.contains(to) else { return }
             tell(to, .received(bytes, from: MembershipCluster.address(from), via: channel))
         case .wake(let number):
-            // Ignore a stale wake-up: the rescheduled one is also in the queue.
+            // Ignore an outdated wake-up event; another is queued for the machine's current
+            // deadline.
             guard let due = machines[number].wakesAt, due <= now else { return }
             machines[number].wakesAt = nil
             tell(number, .deadlineReached)

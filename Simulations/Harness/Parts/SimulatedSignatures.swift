@@ -34,7 +34,7 @@ package final class SimulatedSignatures: SignatureScheme {
         zip(secret, key.bytes).map { $0 ^ $1 }
     }
 
-    /// Returns the plaintext, so that traces stay readable, plus a digest of key and nonce.
+    /// Appends a digest of key and nonce, but leaves the message as plaintext for readable traces.
     package func encrypt(_ message: [UInt8], key: [UInt8], nonce: [UInt8]) -> [UInt8] {
         var sealed = message
         sealed.reserveCapacity(message.count + 16)

@@ -16,7 +16,7 @@ package final class TableCluster {
     private let ids: [NodeID]
     private var isNextLost = false
     private static let delay: Duration = .milliseconds(1)
-    /// Long enough to disable repair, leaving only pushes.
+    /// An interval so long that anti-entropy never runs, so that only pushes spread updates.
     private static let never: Duration = .seconds(1_000_000)
 
     /// Makes a cluster whose tables are empty, and in which all know each other.
@@ -50,8 +50,9 @@ package final class TableCluster {
         package var traffic: Double
     }
 
-    /// Submits a task at one node and runs its push to the end; `losesFirst` drops the first
-    /// message, so its receiver forwards nothing.
+    /// Submits a task at one node, and simulates until its push has finished spreading.
+    ///
+    /// `losesFirst` drops the first message, so that its receiver forwards nothing.
     package func spread(_ task: TaskID, from origin: Int, losesFirst: Bool = false) -> Outcome {
         isNextLost = losesFirst
         var messages = tell(
@@ -86,7 +87,8 @@ package final class TableCluster {
             switch effect {
             case .send(let bytes, let peer, _):
                 guard let to = places[peer] else { return }
-                // Replies to the origin carry no updates.
+                // Count and deliver only pushes; the other messages are replies that carry no
+                // updates.
                 guard TableReplica.isPush(bytes) else { return }
                 sent += 1
                 if isNextLost {

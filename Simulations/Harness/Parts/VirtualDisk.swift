@@ -36,7 +36,8 @@ package struct VirtualDisk: Sendable {
 
     /// What the disk does next.
     package enum Next {
-        /// A sync begins, and `finishSync` ends it later; only a mutated driver replies early.
+        /// A sync begins, to be ended by `finishSync`; `premature` is an early reply, set only by a
+        /// mutation.
         case sync(premature: WriteQueue.Answer?)
         /// A reply to deliver to the core.
         case tell(WriteQueue.Answer)
@@ -144,7 +145,7 @@ private struct Rows: Sendable {
 
     /// How many keys come before this one.
     private func place(of key: [UInt8]) -> Int {
-        // New keys mostly sort last: logs grow, and IDs rise with time.
+        // Try the end first: new keys mostly sort last, because log indices and IDs rise with time.
         guard let last = inOrder.last, !last.key.lexicographicallyPrecedes(key) else {
             return inOrder.count
         }

@@ -2,7 +2,8 @@ package import Model
 
 /// One machine's guard: a process outside the daemon that kills containers when the lease ends.
 ///
-/// A kernel timer kills the guard unless it is re-armed, and its containers die with it.
+/// Unless the deadline is extended in time, a kernel timer kills the guard, and the guard's
+/// containers die with it.
 package struct VirtualGuard: Hashable, Sendable {
     /// When the timer kills the guard; `nil` while there is no guard.
     package private(set) var deadline: Instant?

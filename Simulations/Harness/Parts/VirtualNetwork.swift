@@ -198,7 +198,7 @@ package struct VirtualNetwork {
     /// Whether nothing passes on a link.
     package func isCut(_ link: Int) -> Bool { !cuts.isEmpty && cuts[link] > 0 }
 
-    /// Cuts the links from one group to another; cuts add up until each is mended.
+    /// Cuts the links from one group to another; a link that is cut twice must be mended twice.
     package mutating func cut(from group: [Int], to others: [Int]) {
         if cuts.isEmpty { cuts = Array(repeating: 0, count: count * count) }
         forEachLink(group, others) { cuts[$0] += 1 }

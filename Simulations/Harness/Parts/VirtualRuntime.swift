@@ -196,7 +196,8 @@ package struct VirtualRuntime: Sendable {
     /// Performs a step that is due.
     package mutating func advance(_ step: Step) -> Outcome {
         guard let container = containers[step.id] else {
-            // Generation 0 marks the reply to a command for an unknown container.
+            // The container is gone, so drop the step, unless it is the reply to a command for an
+            // unknown container (generation 0).
             return Outcome(event: step.generation == 0 ? step.event : nil)
         }
         guard container.generation == step.generation else { return Outcome() }
@@ -292,7 +293,7 @@ package struct VirtualRuntime: Sendable {
         containers[id]?.frozenSince = now
     }
 
-    /// Resumes a frozen program; its run time kept elapsing meanwhile.
+    /// Resumes a frozen program, and returns the steps that fell due while it was frozen.
     package mutating func thaw(_ id: ContainerID) -> [Step] {
         let held = containers[id]?.heldSteps ?? []
         containers[id]?.frozenSince = nil
@@ -332,7 +333,7 @@ package struct VirtualRuntime: Sendable {
         for id in ids {
             containers[id]?.commands = []
             if containers[id]?.control.take() != nil { containers[id]?.isBusy = false }
-            // The runtime may continue the start; the next daemon does not wait for it.
+            // A start in progress may still finish, but must not block the next daemon's commands.
             if containers[id]?.phase == .starting { containers[id]?.isBusy = false }
             guard containers[id]?.phase == .creating else { continue }
             // Half of the containers being created are complete enough to be adopted.

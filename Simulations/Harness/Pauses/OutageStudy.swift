@@ -4,8 +4,9 @@ import Model
 
 /// Models single jobs through outages and node crashes, under each partition policy.
 ///
-/// It uses only the core's lease length and patience rule, since simulating days of protocol would
-/// take hours. A restarted job finds a free node at once. All times are in seconds.
+/// Of the core it uses only the lease length and the patience rule, since running the real protocol
+/// for simulated days would take hours. A restarted job finds a free node at once. All times are in
+/// seconds.
 package struct OutageStudy: Sendable {
     /// What a cluster does when a node's lease ends.
     package enum Policy: Hashable, Sendable {
@@ -29,7 +30,8 @@ package struct OutageStudy: Sendable {
 
     /// Statistics over many jobs of one length.
     package struct Result: Sendable {
-        /// Core-hours of work that was thrown away, or spent paused, for each 1,000 of finished work.
+        /// The core-hours that were discarded or spent paused, per 1,000 core-hours of finished
+        /// work.
         package var lostPerThousand: Double
         /// The mean time from start to result, divided by the job's length.
         package var meanStretch: Double
@@ -122,7 +124,8 @@ package struct OutageStudy: Sendable {
         case .outage where policy == .rerun: return (span, 0, true)
         case .outage: return (paused, paused, false)
         case .cut where paused <= patience: return (paused, paused, false)
-        // Count only the patience as idle: a cut-off node cannot start other work anyway.
+        // The job restarts elsewhere once the patience is over. Its core counts as idle only until
+        // then, since the cut-off node could not start other work anyway.
         case .cut: return (lease + patience, patience, true)
         }
     }

@@ -27,7 +27,7 @@ struct PauseWorkload {
     var disowned: Set<ContainerID> = []
     /// When a program last started.
     var lastStart: Int64 = 0
-    /// When the next outage is due, in a run that has them in place of most other incidents.
+    /// When the next outage is due; set only in runs where outages replace most other incidents.
     private var nextOutage: Int64?
     private var random: SeededGenerator
 
@@ -57,7 +57,7 @@ struct PauseWorkload {
         spec.command[1] = "\((1.5 + 1.5 * random.fraction()) * scenario.leaseLength.seconds)"
     }
 
-    /// Whether to skip an incident; with too many, no program would start and get paused.
+    /// Whether to skip an incident, so that programs get time to start before the next outage.
     mutating func skipsIncident() -> Bool { nextOutage != nil && random.happens(0.8) }
 
     /// If an outage is due, draws its end and its victims: one `busy` machine, or all machines.

@@ -6,14 +6,15 @@ import NodeInspection
 
 /// Invariants of paused attempts; `Checker` verifies that no two attempts run at once.
 extension World {
-    /// The incidents after which a node may lose a claim that was not dropped.
+    /// The kinds of fault after which a node may lose a claim that the leader did not drop.
     ///
-    /// They end or duplicate its identity, or make a disk or the lock forget the claim.
+    /// Each destroys or duplicates the node's identity, or makes a disk or the lock forget the
+    /// claim.
     private static let claimLosses: [FaultKind] = [
         .wipe, .rollback, .clone, .evict, .recover, .fulldisk,
     ]
 
-    /// A dropped attempt never runs again.
+    /// Checks that a running attempt is not one that the leader has dropped.
     func checkUndropped(_ id: ContainerID, on machine: Machine) {
         guard pauses.dropped.contains(id) else { return }
         checker.fail("\(id) runs on \(machine.name) after it was dropped", at: now)
@@ -21,7 +22,7 @@ extension World {
 
     /// Notes the attempts that a machine reports as lost while its duplicate has their containers.
     ///
-    /// To the cluster, their node has returned without them, which ends their patience.
+    /// The cluster sees that the node is back without those attempts, so it may drop them at once.
     func noteDisowned(_ task: TaskID, by machine: Machine) {
         guard pauses.isOn, duplicateNode?.key.id == machine.key.id,
             let duplicate = disks.first(where: { $0 !== machine && $0.key.id == machine.key.id })
@@ -83,9 +84,10 @@ extension World {
         }
     }
 
-    /// The minimum patience of an attempt, by the leader's clock and table.
+    /// How long the leader must at least wait before dropping an attempt; `nil` if unknown.
     ///
-    /// That table has already marked the attempt as lost.
+    /// It is computed from the leader's clock and table, where the attempt is already marked as
+    /// lost.
     private func patience(with id: ContainerID, pausedFor length: Duration, on leader: Machine)
         -> Duration?
     {
@@ -99,7 +101,7 @@ extension World {
             let started = row.started
         else { return nil }
         if job.spec.restart == .never { return limit / VirtualClock.rateMax }
-        // The leader's core may not have seen a step of its wall clock yet.
+        // Skip runs with wall clock jumps: the leader's core may not have seen the latest jump yet.
         guard !scenario.hasTimedWork || !faults.has(.skew) else { return nil }
         let lease = LockConfiguration(profile: scenario.profile).leaseLengthWithFewVoters
         let saved = max(started, task.checkpoint?.time ?? started)

@@ -2,10 +2,11 @@ import Model
 
 /// A central queue with EASY backfill.
 ///
-/// Tasks start in order. The first that fits nowhere reserves the worker that timeouts free
-/// soonest. A later task may use that worker only if its own timeout ends by then, or if the
-/// reserved task does not need its room. The queue knows timeouts, never run times, and stops no
-/// task. A task with several ranks starts on as many workers at once, and reserves as many.
+/// Tasks start in order. The first task that fits nowhere reserves the worker that will have room
+/// soonest, judging by the running tasks' timeouts. A later task may use that worker only if its
+/// own timeout ends by then, or if the reserved task does not need its room. The queue knows
+/// timeouts, never run times, and stops no task. A task with n ranks starts on, or reserves, n
+/// workers at once.
 ///
 /// Source: Lifka, "The ANL/IBM SP Scheduling System" (1995), as given by Mu'alem and Feitelson
 /// (IEEE TPDS 2001). Their jobs take any processors of one machine; here each rank must fit on one
@@ -27,7 +28,7 @@ package struct BackfillQueue: ReferenceScheduler {
 
     /// Room that is promised to a waiting task.
     private struct Reservation {
-        /// When timeouts free the room; `nil` if a task without a timeout is in the way.
+        /// When enough running tasks will have timed out; `nil` if one of them has no timeout.
         var start: Int64?
         /// The worker's capacity left over when the reservation starts.
         var spare: Resources
@@ -35,14 +36,17 @@ package struct BackfillQueue: ReferenceScheduler {
 
     /// A queue of jobs in arrival order, with one entry per waiting task.
     private struct Line {
-        /// The jobs' user; without `isByShare`, the first user with their priority.
+        /// The jobs' user.
+        ///
+        /// Without `isByShare`, all users of one priority share a line, and this is the first of
+        /// them.
         var user: Int
         var jobs: [Int] = []
         /// How many entries the current pass has skipped.
         var passed = 0
     }
 
-    /// How many tasks one pass leaves waiting before it ends, so that a long backlog stays affordable.
+    /// A pass ends after skipping this many tasks, which bounds the cost of a long backlog.
     package static let lookAheadMax = 1_000
 
     private let rules: Rules
@@ -132,7 +136,9 @@ package struct BackfillQueue: ReferenceScheduler {
         return system.now + timeout <= start
     }
 
-    /// Reserves the workers that timeouts free first, or the least loaded if no time is known.
+    /// Reserves the workers that will have room soonest, going by their running tasks' timeouts.
+    ///
+    /// Among workers for which that time is unknown, the least loaded are chosen.
     ///
     /// - Returns: Whether enough workers were left to reserve.
     private func reserve(
@@ -148,7 +154,8 @@ package struct BackfillQueue: ReferenceScheduler {
         offers.sort { $0 < $1 }
         let start = offers[count - 1].start == .max ? nil : offers[count - 1].start
         if let start {
-            // If more workers than needed are free by then, leave the earliest ones unreserved.
+            // Of the workers that have room by `start`, reserve those that get it last, so that the
+            // others stay available.
             offers.removeAll { $0.start > start }
             offers.sort { ($1.start, $0.load, $0.worker) < ($0.start, $1.load, $1.worker) }
         }
@@ -159,10 +166,11 @@ package struct BackfillQueue: ReferenceScheduler {
         return true
     }
 
-    /// Reserves a worker for when timeouts will have freed enough room; `nil` if it is too small.
+    /// The earliest reservation for `demand` on a worker; `nil` if the worker is too small.
     ///
-    /// Tasks without a timeout are assumed to end oldest first, so one that starts in spare room
-    /// never delays the reservation. Tasks that end by `time` also count as spare room.
+    /// Running tasks are assumed to end at their timeouts, and those without one to end last,
+    /// oldest first. So a new task that starts in spare room never delays the reservation. The room
+    /// of tasks that end by `time` also counts as spare.
     private func reservation(
         of demand: Resources, on worker: Int, spareAt time: Int64? = nil, _ system: QueueingSystem
     ) -> Reservation? {

@@ -1,9 +1,10 @@
 import Model
 
-/// A central queue that knows all free capacity: the best average without knowing run times.
+/// A central queue that knows all free capacity.
 ///
-/// A task goes to the fastest worker that has room, and among equals to the least loaded. Tasks
-/// start in `Order`, but a task that does not fit lets smaller ones pass.
+/// It gives the best average that is possible without knowing run times. A task goes to the fastest
+/// worker that has room, and among equals to the least loaded. Tasks start in `Order`, but a task
+/// that does not fit lets smaller ones pass.
 package struct CentralQueue: ReferenceScheduler {
     /// Which waiting task gets free capacity.
     package enum Order: Sendable {
@@ -72,7 +73,7 @@ package struct CentralQueue: ReferenceScheduler {
         }
     }
 
-    /// Starts a task, with a network delay before its start and before its end is known.
+    /// Starts a task; its slot is also held for one network delay before and after it runs.
     private mutating func start(_ job: Int, on worker: Int, in system: QueueingSystem) {
         system.start(job, on: worker, lead: system.delay, trail: system.delay)
         update(worker, tasks: 1, in: system)
@@ -85,7 +86,10 @@ package struct CentralQueue: ReferenceScheduler {
         workers?[worker] = place
     }
 
-    /// The best worker with room; `nil` without a search if a task no larger is still waiting.
+    /// The best worker with room for the job's task, if any.
+    ///
+    /// The search is skipped if an equal or smaller task is waiting, since no worker can have room
+    /// then.
     private func best(for job: Int, in system: QueueingSystem) -> Int? {
         let demand = system.demand(of: job)
         guard let workers, !lines.contains(where: { $0.demand.fits(within: demand) }) else {

@@ -14,7 +14,9 @@ struct DataCopies {
         data.homes.contains(worker) || arrivals[Copy(number: data.number, worker: worker)] != nil
     }
 
-    /// When a data set needed from `time` is ready on a worker; fetches it at a node's speed.
+    /// When a data set that is needed at `time` will be on a worker.
+    ///
+    /// If the worker lacks it, a fetch begins at `time`, at the same speed as a simulated node's.
     mutating func need(_ data: StudyRun.DataSet, at worker: Int, from time: Int64) -> Int64 {
         let copy = Copy(number: data.number, worker: worker)
         if !has(data, at: worker) {

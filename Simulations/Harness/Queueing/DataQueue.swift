@@ -9,7 +9,7 @@ import Model
 /// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010), algorithm 2, with a timed wait.
 package struct DataQueue: ReferenceScheduler {
     private let wait: Int64
-    /// The jobs with tasks that have not started, oldest first, and when those may go anywhere.
+    /// The jobs with unstarted tasks, oldest first, and when each stops waiting for data locality.
     private var line: [(job: Int, waitEnd: Int64)] = []
 
     /// Makes the scheduler.
@@ -52,7 +52,7 @@ package struct DataQueue: ReferenceScheduler {
         }
     }
 
-    /// Starts a task, with a network delay before its start and before its end is known.
+    /// Starts a task; its slot is also held for one network delay before and after it runs.
     private mutating func start(_ job: Int, on worker: Int, in system: QueueingSystem) {
         system.start(job, on: worker, lead: system.delay, trail: system.delay)
         if system.unstarted(of: job) == 0 { line.removeAll { $0.job == job } }

@@ -54,7 +54,9 @@ package struct Estimate: Hashable, Sendable {
     /// The confidence interval.
     package var interval: ClosedRange<Double> { mean - halfWidth...mean + halfWidth }
 
-    /// Extrapolates to an infinite system as 2 × `double` − `single`, assuming an error of 1/size.
+    /// Extrapolates to an infinite system from estimates for sizes n (`single`) and 2n (`double`).
+    ///
+    /// The result is 2 × `double` − `single`, which assumes a bias proportional to 1/size.
     ///
     /// Source: Richardson's extrapolation; the errors of both estimates are independent.
     package static func extrapolated(single: Estimate, double: Estimate) -> Estimate {
@@ -69,7 +71,8 @@ package struct Estimate: Hashable, Sendable {
 package enum StudentT {
     /// The two-sided critical value, in standard errors, for a confidence level.
     ///
-    /// With t = √ν · tan θ the density is cos(θ)^(ν−1): it is integrated from 0 up to the confidence.
+    /// Substituting t = √ν · tan θ makes the density proportional to cos(θ)^(ν−1). This is integrated
+    /// from 0 until the area's share of the total reaches `confidence`.
     ///
     /// - Parameters:
     ///   - confidence: The confidence level, 0 ..< 1.
@@ -79,7 +82,8 @@ package enum StudentT {
         let steps = 20_000
         let step = Double.pi / 2 / Double(steps)
         let exponent = max(1, degrees) - 1
-        // Midpoint rule; rotating a vector avoids a sine and cosine per step.
+        // Integrate by the midpoint rule. Rotate a unit vector by `step` each time, to avoid
+        // computing a sine and a cosine per step.
         let turn = (cos: cosine(step), sin: sine(step))
         var place = (cos: cosine(step / 2), sin: sine(step / 2))
         var heights: [Double] = []

@@ -34,7 +34,10 @@ package final class QueueingSystem {
     private enum Event {
         case arrival
         case message(Message)
-        /// A task ends; `isTold` notifies the scheduler, and is set only on its last rank.
+        /// A task ends on one worker.
+        ///
+        /// `isTold` says whether to notify the scheduler, which happens only for the task's last
+        /// rank.
         case ended(job: Int, worker: Int, span: Int, isTold: Bool)
     }
 
@@ -62,8 +65,10 @@ package final class QueueingSystem {
 
     /// The system's parameters.
     package let setting: QueueingSetting
-    /// For the schedulers' choices; arrivals and run times have generators of their own, so that
-    /// all schedulers see the same jobs.
+    /// The generator for the schedulers' choices.
+    ///
+    /// Arrivals and run times have generators of their own, so that all schedulers see the same
+    /// jobs.
     package var random: SeededGenerator
     /// Virtual time, in nanoseconds.
     package private(set) var now: Int64 = 0
@@ -358,7 +363,8 @@ package final class QueueingSystem {
         }
     }
 
-    /// Sends a message that takes `delays` network delays, retaining its job until then.
+    /// Sends a message that takes `delays` network delays; its job's entry is kept until it
+    /// arrives.
     package func send(_ message: Message, delays: Int64 = 1) {
         if jobs[message.job].arrived >= setting.uncountedUntil { messageCount += 1 }
         jobs[message.job].references += 1

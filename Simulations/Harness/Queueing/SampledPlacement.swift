@@ -28,13 +28,15 @@ package struct SampledPlacement: ReferenceScheduler {
         self.isDistinct = isDistinct
     }
 
-    /// Probes workers, or places the tasks at once with one choice or no network delay.
+    /// Probes workers for the job; with one choice or no network delay, places its tasks at once.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
         if system.setting.networkDelay == 0 || choices == 1 { return place(job, 1, in: system) }
         system.send(QueueingSystem.Message(kind: Kind.probe, job: job))
     }
 
-    /// Handles a probe or a task; queue lengths are two delays old when the tasks arrive.
+    /// Places a job's tasks when its probe arrives, or queues a task that arrives at a worker.
+    ///
+    /// Placed tasks arrive two network delays after the probe read the queue lengths.
     package mutating func received(
         _ message: QueueingSystem.Message, in system: QueueingSystem
     ) {

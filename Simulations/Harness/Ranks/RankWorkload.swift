@@ -36,7 +36,8 @@ struct RankWorkload {
         var lost: Set<Int> = []
     }
 
-    /// Multi-node tasks per node: enough to compete, few enough for the run to end in time.
+    /// The number of multi-node tasks per node: enough to compete, but few enough to finish in
+    /// time.
     private static let countPerNode = 3.0
     /// The most ranks of a task.
     private static let countMax = 8
@@ -82,7 +83,9 @@ struct RankWorkload {
         for number in 1..<count { owners[RankNames(task: job.id).id(of: number)] = job.id }
     }
 
-    /// How many of `count` machines can surely run a task; one may have another architecture.
+    /// How many of `count` machines are sure to be able to run a task.
+    ///
+    /// A task that needs a certain architecture cannot count on the one machine that may differ.
     static func nodeCount(for spec: TaskSpec, among count: Int) -> Int {
         spec.software?.architecture == nil ? count : max(count - 1, 1)
     }

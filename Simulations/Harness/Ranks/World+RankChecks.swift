@@ -26,7 +26,8 @@ extension World {
             "\(machine.name) preempted \(stop.victim) before \(job.id) had its nodes", at: now)
     }
 
-    /// Checks that a rank's container has its attempt's only roster, and is listed in it.
+    /// Checks that a rank's container is listed in its roster, and that all ranks got the same
+    /// roster.
     func checkRank(_ spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard ranks.isOn, let job = job(owning: id.task), let count = job.spec.ranks?.count
         else { return }
@@ -55,7 +56,8 @@ extension World {
         ranks.attempts[attempt]?.created.insert(rank)
     }
 
-    /// No rank starts before all containers of its roster exist, nor before rank 0.
+    /// Checks that a rank starts only once all its roster's containers exist, and not before rank
+    /// 0.
     func rankStarted(_ id: ContainerID, on machine: Machine) {
         guard let (key, rank) = ranks.containers[id], var attempt = ranks.attempts[key]
         else { return }
@@ -87,7 +89,8 @@ extension World {
         }
     }
 
-    /// An attempt is complete or failed only once no rank runs, and only if none was lost.
+    /// Checks that an attempt is complete or failed only once no rank runs, and only if none was
+    /// lost.
     func checkRanks(of task: TaskID, on machine: Machine) {
         guard ranks.isOn, job(of: task)?.spec.ranks != nil, let node = machine.node,
             let status = node.task(task), let row = status.attempts.last

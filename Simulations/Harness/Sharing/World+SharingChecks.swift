@@ -63,7 +63,8 @@ extension World {
         checker.fail("\(machine.name) gave \(id) the room that it keeps for \(task)", at: now)
     }
 
-    /// Checks that two submitters do not preempt each other in turn with the same tasks running.
+    /// Checks that a preemption does not simply undo the previous one between the same two
+    /// submitters.
     private func checkTurn(_ stop: Preemption, of stopped: String?, for winner: String?) {
         if sharing.lastTurn?.task == stop.task, sharing.lastTurn?.turn.stopped == stopped {
             sharing.lastTurn?.turn.tasks.remove(stop.victim.task)

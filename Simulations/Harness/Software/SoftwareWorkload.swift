@@ -10,7 +10,7 @@ struct SoftwareWorkload {
     /// The system files that software may need.
     static let files = ["/usr/bin/python3.11", "/usr/lib/libcuda.so.1"]
 
-    /// The number of environments, and of nearly identical versions of each.
+    /// The number of software environments, which is also the number of similar versions of each.
     private static let familyCount = 6
     private static let versionCount = 3
     private static let taskShare = 0.3
@@ -40,7 +40,8 @@ struct SoftwareWorkload {
     mutating func draw(for scenario: Scenario) {
         isOn = scenario.features >= .release3 && random.happens(scenario.softwareChance)
         guard isOn else { return }
-        // Every majority must have a machine that can run the software.
+        // Give one machine another architecture only if there are at least three, so that every
+        // majority still has one that can run the software.
         if scenario.nodeCount > 2, random.happens(0.5) {
             foreigner = random.index(below: scenario.nodeCount)
         }
@@ -68,7 +69,7 @@ struct SoftwareWorkload {
         spec.files = spec.files ?? TaskFiles(inputs: nil)
     }
 
-    /// Occasionally installs a missing file on a machine, or all once the faults are over.
+    /// During faults, sometimes installs one of a machine's missing files; afterwards, all of them.
     mutating func install(on machine: Int, duringFaults: Bool) {
         guard isOn, !duringFaults || random.happens(0.1) else { return }
         lacking[machine] = duringFaults ? lacking[machine].map { $0.dropLast() } : nil

@@ -2,7 +2,7 @@ import Cluster
 import Gossip
 import Model
 
-/// Software runs only where it can, and a node without a task's data lets others go first.
+/// Checks that software runs only on suitable nodes, and that nodes without a task's data wait.
 extension World {
     /// Checks a container that the runtime has just been asked to create.
     func checkSoftware(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {

@@ -1,9 +1,10 @@
 import Cluster
 import Model
 
-/// The submitters' shares as each node knows them: a claim or an end counts once its push has arrived.
+/// The submitters' shares as each node knows them.
 ///
-/// Nodes differ only in the last few milliseconds, so they share one value for everything older.
+/// A node counts a claim or an end once the update has reached it. Nodes differ only in the last
+/// few milliseconds of updates, so all older updates are summed in one common value.
 struct DelayedShares {
     /// A task was claimed, or has ended.
     struct Change {

@@ -51,8 +51,8 @@ struct LockDisk {
 
     /// How long a disk without lock writes is still busy with table changes.
     ///
-    /// With on average c random changes per write, a disk writes e^c times in a row and then idles
-    /// until the next change: it is busy for c·e^c of 1 + c·e^c.
+    /// If on average c changes arrive at random during one write, the disk writes e^c times in a row
+    /// and then idles until the next change. So the share of time it is busy is c·e^c / (1 + c·e^c).
     ///
     /// - Parameters:
     ///   - changes: How many table changes the node persists per second.
@@ -65,7 +65,8 @@ struct LockDisk {
         let perWrite = changes * (least + most) / 2
         let busy = perWrite * exponential(min(perWrite, 50))
         guard random.fraction() < busy / (1 + busy) else { return 0 }
-        // A random moment is more likely to fall in a long write than in a short one.
+        // Draw the write's length weighted by length, since a random moment more often falls in a
+        // long write.
         let squares = least * least + random.fraction() * (most * most - least * least)
         return Int64(random.fraction() * squares.squareRoot() * 1e9)
     }

@@ -3,8 +3,9 @@ import Model
 
 /// How long a node's table update takes to reach each other node.
 ///
-/// Sample pushes are sent once down the production tree (`PushSpan`) over the study's network. Each
-/// update of a run then uses the delays of a random sample, rotated to start at its origin.
+/// At setup, sample pushes are simulated along the production push tree (`PushSpan`), with the
+/// study's network delays. Each update in the run then reuses the delays of a random sample,
+/// shifted along the ring so that it starts at the update's origin.
 struct NewsDelays {
     /// The number of sample pushes.
     let patternCount: Int

@@ -77,7 +77,7 @@ extension StealingCluster {
             nodes[node].speed == 1
             ? task.service : Int64(Double(task.service) / nodes[node].speed)
         queue.insert(.end(Int32(number)), at: begin + length)
-        // The start is a table change too.
+        // Count the program's start as a table change too.
         changes.note(at: now)
     }
 
@@ -124,10 +124,11 @@ extension StealingCluster {
         let told = push(from: node, &draws)
         let pattern = draws.index(below: delays.patternCount)
         changeShares(for: run.tasks[number], isClaim: false, on: node, told: told, pattern)
-        // This model has no machine usage reports.
+        // `reservedAfter` counts the machine's usage reports, and this model has none.
         nodes[node].stealer.release(run.tasks[number].demand, reservedAfter: 0)
         steal(node)
-        // Ask for the next claim before the close, as a real node stores the log before closing.
+        // Request the close only after the next claim, as on a real node, which first has to store
+        // the task's log.
         lock.ask(
             .close(id(of: number), news[number].token, StealingCluster.success), by: node, at: now)
     }

@@ -17,7 +17,7 @@ extension StealingCluster {
             news[number].turn = Int32(place + 1)
             let position = place - Int(task.start)
             let node = ring[position >= 0 ? position : position + ring.count]
-            // Skip a node that is full or awaits a reply: it rescans all tasks afterwards.
+            // Skip a node that is full or awaits a reply; it rescans all tasks once that changes.
             guard mayAsk[node], nodes[node].hasRoom(for: run.tasks[number].demand) else { continue }
             let heard = hearing(of: number, by: node)
             if heard > now {
@@ -63,9 +63,10 @@ extension StealingCluster {
         return since + wait.nanoseconds
     }
 
-    /// For each user whose tasks are all too large for a node's room, the oldest if it is overdue.
+    /// The overdue tasks that are blocked on a node for lack of room, at most one per user.
     ///
-    /// With such a task in its queue, a node waits only for its rank delay.
+    /// A user's oldest task counts if none of that user's tasks fits in the node's free room. While
+    /// a node has such a task, it claims other tasks after only its rank delay.
     private mutating func blocked(on node: Int) -> [Int] {
         guard mayGoEarly, let overdueAfter else { return [] }
         var blocked: [Int] = []
@@ -82,7 +83,7 @@ extension StealingCluster {
         return blocked
     }
 
-    /// The generator for a node's wait for a task; the same on every call.
+    /// The generator that draws a node's wait for a task, seeded identically on every call.
     func generator(of number: Int, for node: Int) -> SeededGenerator {
         SeededGenerator(
             seed: Digest.mix(news[number].mark, UInt64(places[node]) &+ study.seed << 32))
@@ -93,7 +94,7 @@ extension StealingCluster {
     /// Handles a task's submission reaching a node.
     mutating func heard(_ number: Int, by node: Int) {
         guard isEager else { return steal(node, afterChange: false) }
-        // The task's claim may have arrived first.
+        // Ignore the submission if the node has already learned that the task is claimed.
         guard overtaking(of: number, by: node) > now else { return }
         offer(number, to: node)
         steal(node)
@@ -112,9 +113,11 @@ extension StealingCluster {
         queue.insert(.wake(Int32(node)), at: time)
     }
 
-    /// Like `Node.steal`: scans the tasks that the node could take, and requests the due ones.
+    /// Like `Node.steal`, scans the tasks that the node could take, and requests those that are
+    /// due.
     ///
-    /// With `afterChange` (a load change or a reply), the node's later checks are rescheduled.
+    /// Set `afterChange` if the node's load changed or it got a reply; its future checks of tasks
+    /// are then scheduled again.
     mutating func steal(_ node: Int, afterChange: Bool = true) {
         let offered = isEager ? [] : offerOpen(to: node, afterChange: afterChange)
         defer {
@@ -122,7 +125,7 @@ extension StealingCluster {
             mayAsk[node] = nodes[node].mayAsk(for: leastDemand)
         }
         let time = Instant(nanoseconds: now)
-        // Without candidates a pass does not read the shares.
+        // Skip computing the shares if no task was offered, since the pass would not read them.
         let view = isEager || !offered.isEmpty ? shares.view(from: places[node], at: now) : .init()
         guard var pass = nodes[node].stealer.beginPass(mayAsk: true, shares: view, at: time)
         else { return }
@@ -156,7 +159,8 @@ extension StealingCluster {
                 } else if position < Stealer.windowCount {
                     return offerWindows(of: lists + [blocked], to: node)
                 } else {
-                    // Older tasks fill the window: retry when the next task reaches the node.
+                    // This task is due, but the stealer considers only a window of older tasks.
+                    // Scan again when the next submission reaches the node.
                     stalled.insert(Int32(node))
                 }
             }
@@ -175,7 +179,8 @@ extension StealingCluster {
         return offered
     }
 
-    /// Whether a node may claim a task early when another user's overdue task does not fit.
+    /// Whether there are several users, so that one's blocked task can shorten the wait for
+    /// another's.
     private var mayGoEarly: Bool { open.count > 1 }
 
     /// A user's oldest open tasks that a node knows of, in the order it learned of them.
@@ -186,12 +191,13 @@ extension StealingCluster {
         for number in open[user].numbers {
             let number = Int(number)
             guard isBacklog || mayGoEarly || isDue(number, for: node) else { continue }
-            // Scan a few windows ahead: those tasks may soon move into the window.
+            // Stop at four times the stealer's window size; later tasks will not enter the window
+            // soon.
             if known.count >= 4 * Stealer.windowCount { break }
             guard overtaking(of: number, by: node) > now else { continue }
             let heard = hearing(of: number, by: node)
             if heard <= now {
-                // Tasks that do not fit take no place in the window.
+                // Skip tasks that do not fit on the node, as the stealer's window does.
                 let demand = run.tasks[number].demand
                 guard demand == least || nodes[node].hasRoom(for: demand) else { continue }
                 known.append((heard, number))

@@ -2,21 +2,22 @@ import Cluster
 import Lock
 import Model
 
-/// A cluster with production stealing, and replication as a delay (`Fidelity.stealing`).
+/// A model cluster with production stealing, in which replication is only a delay.
 ///
-/// Each node has a `Stealer` and a lock. All share one task table, whose updates reach each node
-/// when the production push tree would deliver them. Membership is fixed, and nothing fails.
+/// It implements `Fidelity.stealing`. Each node has a `Stealer` and a lock. All share one task
+/// table, whose updates reach each node when the production push tree would deliver them.
+/// Membership is fixed, and nothing fails.
 ///
-/// A task costs no more for a thousand nodes than for fifty: each candidate is checked only when it
-/// could first ask, and none once all nodes know of the claim. `isEager` instead delivers every
-/// update to every node, to show that the result is the same.
+/// Simulating a task costs no more for a thousand nodes than for fifty, because a node is checked
+/// only when it could first ask for the task, and checks stop once all nodes know of the claim.
+/// `isEager` instead delivers every update to every node, to show that the result is the same.
 struct StealingCluster {
     enum Event {
         /// The next task is submitted.
         case submission
-        /// It is the turn of the next candidates of a task.
+        /// The next nodes in a task's rank order are due to consider it.
         case turn(Int32)
-        /// A node may want to ask for a task.
+        /// A node checks whether to request a task.
         case look(Int32, node: Int32)
         /// Eager mode: a node's timer for its next pass fires.
         case wake(Int32)
@@ -50,16 +51,17 @@ struct StealingCluster {
     var shares: DelayedShares
     let delays: NewsDelays
     var lock: LockCluster
-    /// The minimum wait for each candidate rank, in nanoseconds.
+    /// The minimum time that a node waits before requesting a task, by its rank, in nanoseconds.
     let shortestWaits: [Int64]
-    /// After how many nanoseconds every node with room has asked for a task; `nil` if the policy has
-    /// no ranks.
+    /// The age in nanoseconds by which every node with room has requested a task.
+    ///
+    /// It is `nil` if the policy does not rank nodes.
     let overdueAfter: Int64?
     var changes = ChangeRate()
     /// Ended tasks that nodes still keep, in the order of their ends.
     var kept = Fifo()
     var endedCount = 0
-    /// Nodes that would request a task if older tasks did not fill their window.
+    /// Nodes with a task that is due but lies beyond their stealer's window of oldest tasks.
     var stalled: Set<Int32> = []
     /// The least that any task asks for.
     let leastDemand: Resources
@@ -183,7 +185,7 @@ struct StealingCluster {
                     .heard(Int32(number), node: Int32(node)), at: hearing(of: number, by: node))
             }
         } else {
-            // Every new task makes a stalled node scan again.
+            // Make each stalled node scan again when the new task reaches it.
             for node in stalled.sorted() {
                 queue.insert(
                     .heard(Int32(number), node: node), at: hearing(of: number, by: Int(node)))
@@ -233,8 +235,10 @@ struct StealingCluster {
         SeededGenerator(seed: Digest.mix(study.seed &+ draw.rawValue << 56, UInt64(number)))
     }
 
-    /// Returns when a node pushes its own change: pushes are at least an interval apart, including
-    /// those that relay other nodes' changes.
+    /// When a node pushes a change that it makes now.
+    ///
+    /// A node's pushes are at least an interval apart, including those that relay other nodes'
+    /// changes.
     mutating func push(from node: Int, _ draws: inout SeededGenerator) -> Int64 {
         changes.note(at: now)
         let wait = draws.fraction()

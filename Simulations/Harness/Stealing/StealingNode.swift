@@ -3,19 +3,19 @@ import Model
 
 /// A node of a `StealingCluster`: its stealer and the state of its requests.
 struct StealingNode {
-    /// A denied claim, kept until the holder's update reaches the node.
+    /// A denied claim, remembered until the node learns from the table that the task is claimed.
     struct Refusal {
         var task: Int32
-        /// When the node may ask for it again.
+        /// When the node may request the task again.
         var notBefore: Int64
     }
 
     let id: NodeID
     let speed: Double
     var stealer: Stealer
-    /// How many tasks were submitted to it.
+    /// How many tasks were submitted at this node.
     var submissionCount: Int32 = 0
-    /// When it last asked for claims.
+    /// When the node last requested claims.
     var asked: Int64 = 0
     /// When the node's next pass is due.
     var wakeAt: Int64 = .max
@@ -34,10 +34,11 @@ struct StealingNode {
         question(&stealer)
     }
 
-    /// Whether it has room for a task of this size.
+    /// Whether the node has room for a task of this size.
     mutating func hasRoom(for demand: Resources) -> Bool { ask { $0.hasRoom(for: demand) } }
 
-    /// Whether it has room for a task of this size, and waits for no answer.
+    /// Whether the node has room for a task of this size, and is not awaiting a reply from the
+    /// lock.
     mutating func mayAsk(for demand: Resources) -> Bool {
         ask { !$0.isAsking && $0.hasRoom(for: demand) }
     }

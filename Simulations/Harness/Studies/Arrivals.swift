@@ -90,8 +90,11 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         return times
     }
 
-    /// Raises the rate in on periods to keep the overall mean; a gap that crosses the end of a
-    /// period is redrawn, as the process is memoryless.
+    /// Draws arrival times for `onOff`, with the rate in on periods raised to keep the overall
+    /// mean.
+    ///
+    /// A gap that crosses the end of a period is redrawn, which is valid as the process is
+    /// memoryless.
     private func onOff(
         _ count: Int, _ interval: Double, on: Double, off: Double,
         _ random: inout SeededGenerator
@@ -99,7 +102,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         let gaps = Distribution.exponential(mean: interval * on / (on + off))
         var times: [Int64] = []
         var now = 0.0
-        // Start in the stationary distribution.
+        // Choose the first period's kind with the long-run probability of being on.
         var isOn = random.happens(on / (on + off))
         while times.count < count {
             let end =

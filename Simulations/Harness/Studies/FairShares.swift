@@ -10,7 +10,7 @@ struct FairShares {
     private var shares: [Double]
     private var free = ResourceTotal(cpu: 1, memory: 1)
 
-    /// Shares that differ by less are equal.
+    /// Shares that differ by less than this count as equal.
     private static let tolerance = 1e-9
 
     /// Divides a cluster among users, who ask for the given fractions of it.
@@ -39,7 +39,7 @@ struct FairShares {
             && (demands[user].memory == 0 || free.memory > FairShares.tolerance)
     }
 
-    /// Raises the users' shares until one of them has to stop.
+    /// Raises the users' shares until one user's demand is met or a resource runs out.
     private mutating func raise(_ rising: [(user: Int, weight: Double)]) {
         var rate = ResourceTotal()
         var step = Double.infinity

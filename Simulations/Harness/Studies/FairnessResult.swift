@@ -17,7 +17,7 @@ package struct FairnessResult: Sendable {
     package var busyShares: [Double]
     /// Each user's share of the cluster, without the warm-up.
     package var users: [UserShare] = []
-    /// How unequal the machines were over time, the warm-up included.
+    /// Samples of how unevenly the machines were loaded over time, including the warm-up.
     package var imbalance: [StudySample]
     /// Which node ran what when, the warm-up included; the first `timelineCountMax` executions.
     package var timeline: [StudyRun.Span]

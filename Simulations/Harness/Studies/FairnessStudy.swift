@@ -61,22 +61,27 @@ package struct FairnessStudy: Sendable {
     package var incidents: [StudyIncident] = []
     /// How long nodes keep ended tasks in memory.
     package var retention: Duration = .seconds(3_600)
-    /// The factor on the intervals of probes, lease renewals, repairs and housekeeping.
+    /// The multiplier for the intervals of probes, lease renewals, repairs and housekeeping.
     ///
-    /// They take most of the simulation's CPU time, and matter only when something fails.
+    /// These activities take most of the simulation's CPU time, and matter only when something
+    /// fails.
     package var probeScale = 1
-    /// Whether each user is a submitter; if not, Magpie orders tasks by age, as `centralEASY` does.
+    /// Whether Magpie sees each user as a separate submitter.
+    ///
+    /// If not, it orders all tasks by age, as `centralEASY` does.
     package var hasFairShare = true
     /// The range of one-way packet delays.
     package var delay = DelayRange(.microseconds(100), .microseconds(600))
     /// The mean time to start a container's program; uniform from 0.3 to 1.7 times this.
     package var startup: Duration = .milliseconds(34)
-    /// A task is starved if it waits over this multiple of its central-queue wait plus run time.
+    /// A task counts as starved if its wait exceeds this × (its wait in a central queue + its run
+    /// time).
     package var starvationFactor = 5.0
-    /// The initial fraction of the submission period that is not measured, as the cluster fills.
+    /// The fraction of the submission period, at its start, that is not measured while the cluster
+    /// fills.
     package var warmUpShare = 0.1
 
-    /// Slowdown rounds shorter run times up to this, so that tiny tasks do not dominate it.
+    /// The minimum run time used when computing slowdown, so that tiny tasks do not dominate it.
     ///
     /// Source: Feitelson et al., "Theory and Practice in Parallel Job Scheduling" (1997).
     package static let serviceFloor: Duration = .seconds(1)

@@ -13,7 +13,7 @@ package enum Format {
         return "\(sign)\(whole)." + String(repeating: "0", count: digits - text.count) + text
     }
 
-    /// A number in as few characters as a label needs.
+    /// Formats a number compactly for a label, such as `2.5` or `12k`.
     package static func short(_ value: Double) -> String {
         let magnitude = value.magnitude
         if magnitude >= 10_000 { return "\(fixed(value / 1_000, 0))k" }

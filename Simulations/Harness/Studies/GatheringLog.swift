@@ -24,7 +24,7 @@ package struct GatheringLog {
         unfinished.formUnion(ids)
     }
 
-    /// Notes the claim under which a rank now waits on a node; `nil` if it does not.
+    /// Records the claim under which a rank waits to start on a node; a `nil` token ends the wait.
     package mutating func saw(
         _ rank: TaskID, on node: Int, waitingUnder token: FencingToken?, at now: Int64
     ) {

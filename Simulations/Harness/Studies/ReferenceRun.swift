@@ -1,7 +1,7 @@
 import Model
 
 extension Contender.Reference {
-    /// The scheduler itself.
+    /// A new instance of this reference scheduler.
     var scheduler: any ReferenceScheduler {
         switch self {
         case .central: CentralQueue()
@@ -15,7 +15,8 @@ extension Contender.Reference {
         }
     }
 
-    /// Runs a study's tasks with its mean network delay and its start-up times.
+    /// Runs a study's tasks under this scheduler, with the study's mean network delay and start-up
+    /// times.
     func perform(_ study: FairnessStudy, _ run: inout StudyRun) {
         perform(scheduler, study, &run)
     }
@@ -74,11 +75,12 @@ extension StudyRun {
 }
 
 extension Workload {
-    /// Each task's fair wait: its wait in one central queue for all machines.
+    /// Each task's fair wait: its wait in one central queue for all machines, ignoring incidents.
     ///
-    /// No later arrival can delay a task there, which makes its start fair: Sabin, Sadayappan,
-    /// "Unfairness Metrics for Space-Sharing Parallel Job Schedulers" (JSSPP 2005). Incidents are
-    /// ignored.
+    /// The wait is fair in that no later arrival can delay a task in that queue.
+    ///
+    /// Source: Sabin, Sadayappan, "Unfairness Metrics for Space-Sharing Parallel Job Schedulers"
+    /// (JSSPP 2005).
     func fairWaits(_ study: FairnessStudy) -> [Int64] {
         var run = StudyRun(study, self)
         Contender.Reference.central.perform(study, &run)

@@ -74,11 +74,11 @@ package enum Statistics {
 package struct Spread: Sendable {
     /// The mean.
     package let mean: Double
-    /// Half of the samples lie below.
+    /// The median.
     package let median: Double
-    /// 95 of 100 samples lie below.
+    /// The 95th percentile.
     package let p95: Double
-    /// 99 of 100 samples lie below.
+    /// The 99th percentile.
     package let p99: Double
     /// The largest sample.
     package let largest: Double

@@ -1,6 +1,7 @@
 /// A figure that a study asks for.
 ///
-/// Swept parameters that are on no axis and in no series split it into several drawings.
+/// If a swept parameter is not used as an axis or a series, each of its values gets its own
+/// drawing.
 package struct StudyFigure: Hashable, Sendable {
     /// The type of plot.
     package enum Kind: Hashable, Sendable {

@@ -58,7 +58,7 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
 }
 
 extension FairnessStudy {
-    /// The machines to which each incident happens; they follow from the seed.
+    /// The machines that each incident affects, drawn from the seed.
     var incidentNodes: [[Int]] {
         var random = SeededGenerator(seed: seed ^ 0x9E37_79B9_7F4A_7C15)
         return incidents.map { incident in

@@ -2,9 +2,9 @@ extension StudyOutcome {
     /// How many executions a timeline shows at most.
     private static let barsMax = 1_500
 
-    /// What ran where and when in the run with the first seed.
+    /// Draws which task ran on which node and when, for the run with the first seed.
     ///
-    /// Colours only separate adjacent bars.
+    /// Colours have no meaning; they only distinguish adjacent bars.
     func timeline(_ cells: [Cell], _ window: ClosedRange<Double>) -> Drawing {
         let spans = (cells.first?.records.first?.spans ?? [])
             .filter { $0.end > window.lowerBound && $0.start < window.upperBound }
@@ -15,7 +15,7 @@ extension StudyOutcome {
         var bars: [TimelinePlot.Bar] = []
         for span in spans {
             guard let row = nodes.firstIndex(of: span.node) else { continue }
-            // The first lane that is free; tasks that overlap lie side by side.
+            // Put the bar in the row's first free lane, so that overlapping tasks lie side by side.
             let lane = ends[row].firstIndex { $0 <= span.start } ?? ends[row].count
             if lane == ends[row].count { ends[row].append(0) }
             ends[row][lane] = span.end

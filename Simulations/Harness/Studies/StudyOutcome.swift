@@ -57,7 +57,8 @@ package struct StudyOutcome: Sendable {
     /// The mean ratio of a measure to the baseline policy's value with the same settings and seed;
     /// `nil` without a baseline.
     ///
-    /// Seeds differ more than policies do; pairing by seed cancels that (common random numbers).
+    /// Results vary more between seeds than between policies. Comparing runs with the same seed
+    /// cancels that noise (common random numbers).
     package func ratio(of measure: Measure, in cell: Cell) -> Estimate? {
         guard let baseline = plan.baseline else { return nil }
         let settings =

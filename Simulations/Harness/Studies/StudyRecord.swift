@@ -10,13 +10,13 @@ package struct StudyRecord: Codable, Sendable {
         package var end: Double
     }
 
-    /// `StudyTrial.key`.
+    /// The key that identifies the run (`StudyTrial.key`).
     package var key: String
     /// The seed.
     package var seed: UInt64
     /// The measured values by name; measures that do not apply are missing.
     package var measures: [String: Double]
-    /// For each distribution its values at `shares`.
+    /// For each distribution, by name, its values at the quantiles listed in `shares`.
     package var quantiles: [String: [Double]]
     /// Evenly spaced quantiles of the nodes' utilisation, in rising order.
     package var busyShares: [Double]
@@ -32,7 +32,7 @@ package struct StudyRecord: Codable, Sendable {
     /// The quantiles stored for a distribution: 0, 1/200 … 1, finer in the tail.
     package static let shares: [Double] =
         (0..<198).map { Double($0) / 200 } + (0...20).map { 0.99 + Double($0) / 2_000 }
-    /// How many points a curve over time or nodes has at most: more than that can't be seen.
+    /// The most points that a curve over time or nodes has; a plot could not show more.
     package static let pointsMax = 240
     /// How many nodes a timeline shows at most.
     package static let timelineNodesMax = 20
@@ -82,7 +82,7 @@ extension StudyRecord {
         events = result.span.events
     }
 
-    /// A number to about six digits: a plot shows no more, and files stay short.
+    /// Rounds to about six digits, which is enough for plots and keeps the files small.
     private static func rounded(_ value: Double) -> Double {
         guard value != 0, value.isFinite else { return value }
         var scale = 1.0

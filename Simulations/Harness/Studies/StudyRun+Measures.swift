@@ -91,8 +91,9 @@ extension StudyRun {
 
     // MARK: Nodes
 
-    /// Each node's utilisation from the warm-up's end to the last submission; after that the
-    /// cluster only empties.
+    /// Each node's utilisation from the end of the warm-up to the last submission.
+    ///
+    /// Later times are left out, because the cluster is then only running out of work.
     private var busyShares: [Double] {
         var busy = capacities.map { _ in 0.0 }
         for span in spans {

@@ -1,11 +1,11 @@
-/// Tasks on several nodes: their waits, and the room that stands idle while they gather.
+/// Measures of multi-node tasks: their waits, and the capacity left idle while their ranks gather.
 extension StudyRun {
     /// The executions of single-node tasks; a study never interrupts multi-node tasks.
     var interruptibleSpans: [Span] { spans.filter { tasks[$0.task].nodeCount == 1 } }
 
-    /// Gives each task on several nodes the start and the end of its last rank.
+    /// Sets each multi-node task's start and end to the latest start and end among its ranks.
     ///
-    /// It is a violation if the ranks did not run once each, on different nodes.
+    /// It records a violation unless the ranks ran once each, on different nodes.
     package mutating func joinRanks() {
         let ranks = Dictionary(grouping: spans.filter { tasks[$0.task].nodeCount > 1 }, by: \.task)
         for (task, spans) in ranks.sorted(by: { $0.key < $1.key }) {

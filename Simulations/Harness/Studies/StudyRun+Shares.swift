@@ -1,6 +1,6 @@
 import Model
 
-/// What users got, what became of tasks whose node was lost, and who starved.
+/// Measures of users' shares, of reruns after a node is lost, and of starvation.
 extension StudyRun {
     // MARK: Users
 
@@ -48,9 +48,11 @@ extension StudyRun {
         }
     }
 
-    /// Compares backlogged users with their fair shares, and measures the waits of the others.
+    /// Compares backlogged users' shares with their fair shares, and measures the other users'
+    /// waits.
     ///
-    /// The workload alone decides who is backlogged, so it is the same users for every scheduler.
+    /// A user is backlogged if they ask for more than their fair share. That depends only on the
+    /// workload, so it is the same for every scheduler.
     func measureFairShares(_ result: inout FairnessResult) {
         guard users.count > 1 else { return }
         let demands = meanShares(
@@ -61,7 +63,8 @@ extension StudyRun {
             })
         let fair = FairShares(of: users, demands: demands)
         let held = heldShares.map(\.dominant)
-        // Skip users whose fair share is zero; whatever they take shows as others' deficit.
+        // Skip users whose fair share is zero, to avoid dividing by it. Anything that they use
+        // still shows up as a shortfall of the other users.
         let backlogged = users.indices.filter { fair.isBacklogged($0) && fair[$0] > 0 }
         result.measures[.shareDeviation] = backlogged.map { abs(held[$0] / fair[$0] - 1) }.max()
         result.measures[.shareDeviationFromCentral] = backlogged.compactMap { user in
@@ -79,8 +82,9 @@ extension StudyRun {
 
     // MARK: Starvation
 
-    /// How many measured tasks waited over `factor` times their central-queue wait plus run time;
-    /// `nil` if those waits are not known.
+    /// How many measured tasks waited longer than `factor` × (wait in a central queue + run time).
+    ///
+    /// It is `nil` if the central queue's waits are not known.
     func starvedCount(factor: Double) -> Int? {
         guard fairWaits.count == tasks.count else { return nil }
         let floor = FairnessStudy.serviceFloor.nanoseconds

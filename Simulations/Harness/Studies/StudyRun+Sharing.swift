@@ -24,7 +24,7 @@ extension StudyRun {
     /// It is longer than the ten minutes for which the core protects a task that has just started.
     static let reversalWindow: Duration = .seconds(900)
 
-    /// Measures the waits of large and of small tasks on one node, unless all tasks are small.
+    /// Measures the waits of large and of small single-node tasks, unless all tasks are small.
     func measureSizes(_ result: inout FairnessResult) {
         let sizes = Set(capacities)
         var (large, small): ([Double], [Double]) = ([], [])
