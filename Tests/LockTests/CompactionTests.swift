@@ -10,7 +10,7 @@ import Testing
 @Suite struct CompactionTests {
     /// The most bytes that one claimed, ended and collected task leaves in the log.
     private static let entrySizeBytesMax = 256
-    /// Entries that are applied while a snapshot is being written.
+    /// How many more entries may be applied while a snapshot is being written.
     private static let slack = 64
     /// The bytes that a collected task leaves in the snapshot.
     private static let idSizeBytes = 16
@@ -38,8 +38,8 @@ import Testing
             guard let machine = bench.machines[number] else { continue }
             #expect(machine.node?.table.entries == [:])
             #expect(machine.disk.sizeBytes(.raftLog) <= rowsMax * CompactionTests.entrySizeBytesMax)
-            // The snapshot holds the tasks not yet collected, and the IDs of the most recently
-            // collected tasks.
+            // The snapshot holds the uncollected tasks, and the IDs of the most recently collected
+            // ones.
             let remembered = min(task, CollectedTasks.countMax) * CompactionTests.idSizeBytes
             #expect(
                 machine.disk.sizeBytes(.raftState) <= CompactionTests.batch
@@ -62,7 +62,8 @@ import Testing
         #expect(LockConfiguration.isWorthCutting(least, sizeBytes: 0, tableSizeBytes: 0))
     }
 
-    /// A member with a full disk delays collection, and then all ended tasks are due at once.
+    /// Such a backlog builds up when a member's full disk delays collection, so that all ended
+    /// tasks become collectable at once.
     @Test(.slow, arguments: [0, 1])
     func `a leader whose backlog of collected tasks overflows asks for them again`(excess: Int) {
         let bench = LockBench(seed: 62)
@@ -74,7 +75,7 @@ import Testing
             birth.flatMap { bench.machines[1]?.node?.table.collected.contains($0) } == true
         }
         bench.step(1, .collected(births))
-        // `dotsMax` dots go into the log at a time, four times a second.
+        // The leader logs `dotsMax` collected tasks at a time, four times a second.
         let rounds = CollectionBacklog.countMax / LockOperation.dotsMax
         bench.run(for: .milliseconds(300) * rounds)
         #expect(isCollected(births[CollectionBacklog.countMax - 1]))

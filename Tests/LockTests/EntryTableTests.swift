@@ -24,7 +24,8 @@ import Testing
         var testDescription: String { "\(command) on \(before)" }
     }
 
-    /// The expected answers: a row per state, and a column per `Command.allCases` element.
+    /// The expected answers, with a row for each state and a column for each command in
+    /// `Command.allCases`.
     private static let answers: [State: [String]] = [
         .absent: [
             "granted", "done", "done", "noSession", "noSession", "closed", "done", "opened",
@@ -108,7 +109,7 @@ import Testing
     }
 }
 
-/// A table with one task in a chosen state; node 1 has session 1, or 11 when it waits.
+/// A lock table with one task in a chosen state, and a session for each of two nodes.
 private struct EntryWorld {
     let node = NodeID(Wide128(high: 1, low: 1))
     let other = NodeID(Wide128(high: 2, low: 2))
@@ -152,7 +153,7 @@ private struct EntryWorld {
             driver.apply([.close(task, token, EntryWorld.outcome, birth: nil)], of: node)
         case .waiting:
             driver.apply([.expireSession(session)], of: .none)
-            // Node 1 has no session, so commands that need one use the other node's.
+            // Node 1's session has expired, so commands that need a session use the other node's.
             session = SessionID(2)
         case .absent, .held, .heldByOther, .collected: break
         }
@@ -216,7 +217,7 @@ private struct EntryWorld {
     }
 }
 
-/// Applies operations as entries with rising indices.
+/// Applies operations to a lock table, as log entries with rising indices.
 struct TableDriver {
     var table = LockTable(leaseLength: .seconds(5))
     var index: UInt64 = 0

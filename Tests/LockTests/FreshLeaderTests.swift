@@ -13,7 +13,8 @@ import Testing
         bench.machines.values.first { $0.node?.isLeader == true }
     }
 
-    /// All voters restart while a holder is cut off, and its duplicate sends the first request.
+    /// All voters restart while a holder is cut off, and the new leader's first request comes from
+    /// a duplicate of that holder.
     @Test func `replacing a session that the leader has not applied yet frees nothing`()
         throws
     {

@@ -6,7 +6,7 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// Limits on the state that peers, disks and time can make a lock keep or accept.
+/// The lock's state stays bounded and valid, whatever peers send, disks do or time passes.
 @Suite struct HostilePeerTests {
     private static let task = LockBench.task(1)
 
@@ -56,13 +56,13 @@ import Testing
         let instances = UInt64(LockTable.Client.earlierMax)
         for boot in 0...instances { _ = driver.replay(request(1, boot: boot, 3)) }
         for boot in 0..<instances {
-            // An instance's last request gets its stored answer, and is not applied again.
+            // Repeating an instance's last request returns the stored answer, and applies nothing.
             #expect(isRepetition(request(1, boot: boot, 3), in: driver.table))
             #expect(driver.replay(request(1, boot: boot, 3)) == [.done])
             #expect(driver.replay(request(1, boot: boot, 2)) == nil)
         }
         #expect(driver.replay(request(1, boot: instances, 3)) != nil)
-        // With one more instance, the first is forgotten.
+        // One more process instance exceeds the limit, so the table forgets the oldest instance.
         _ = driver.replay(request(1, boot: instances + 1, 1))
         #expect(driver.replay(request(1, boot: 0, 3)) != nil)
     }
@@ -91,7 +91,7 @@ import Testing
         #expect(driver.table.clients.count == LockTable.clientsMax)
         _ = driver.replay(request(1 << 40, boot: 1, 1))
         #expect(driver.table.clients.count == LockTable.clientsMax)
-        // The first client has a session, so the second was evicted.
+        // The oldest client is kept because it has a session, so the second oldest was dropped.
         #expect(driver.table.clients[first] != nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 1))] == nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 2))] != nil)
@@ -162,9 +162,10 @@ import Testing
         }
         let node = try #require(machine.node)
         #expect(node.unwrittenCount < 64)
-        // One write is being retried, and one has come since.
+        // At most two writes of the session are pending: one being retried, and a newer one.
         #expect(node.writes.count(ofRow: LockSessionRow.key) <= 2)
-        // The node was replaced as a voter; ask the leader, since the node cannot store that.
+        // Check on the leader that the node was replaced as a voter. The node's own disk cannot
+        // store that change.
         let leader = try #require(bench.machines[leader(of: bench)]?.node)
         #expect(!leader.voters.contains(LockBench.id(number)))
         machine.refusesWrites = false
@@ -181,7 +182,8 @@ import Testing
         machine.refusesWrites = true
         var task = 0
         let isReplaced = bench.run(atMost: .seconds(120)) {
-            // Every claim is a write; the others commit it without this disk.
+            // Keep claiming tasks to cause writes. The followers commit them without the leader's
+            // disk.
             if bench.machines[4]?.asked.isEmpty == true {
                 task += 1
                 bench.acquire(4, [task])
@@ -212,7 +214,9 @@ import Testing
         }
     }
 
-    /// A non-voter in this node's log may have led since; two members must confirm that.
+    /// A member that this node's log lists as a non-voter may have become leader since.
+    ///
+    /// The node accepts that only once two members have reported it.
     @Test func `a starting node accepts a later leader only if another member confirms it`() {
         func watermark(by signer: Int, _ signature: [UInt8] = LockBench.signature) -> [UInt8] {
             let mark = FencingToken(generation: 1, index: 1_000)

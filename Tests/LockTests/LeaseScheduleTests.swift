@@ -8,7 +8,7 @@ import Testing
 /// Scripted lease scenarios; `Docs/Internals/Safety.md` names the rule that each one tests.
 @Suite struct LeaseScheduleTests {
     private static let task = LockBench.task(1)
-    /// The profile's lease length, and its length as the holder and the leader count it.
+    /// The profile's lease length, followed by the lengths that the holder and the leader use.
     private static let lease = LockConfiguration(profile: .local).leaseLength
     private static let holderLease = LockConfiguration.holderLease(lease)
     private static let leaderLease = LockConfiguration.leaderLease(lease)
@@ -91,7 +91,7 @@ import Testing
         bench.acquire(number, [1])
         bench.run(for: LeaseScheduleTests.lease)
         #expect(machine.node?.session == nil)
-        // Late renewals and a late grant: none of them brings the session back.
+        // Deliver the delayed renewals and the delayed grant. None of them may revive the session.
         let mine = answers.wires.filter { $0.to == number }
         #expect(mine.count >= 2)
         for wire in mine {
@@ -111,7 +111,7 @@ import Testing
         let machine = try #require(bench.machines[number])
         bench.step(number, .deadlineReached)
         bench.acquire(number, [1])
-        // Freeze the machine, so that it wakes to both the grant and the deadline.
+        // Freeze the machine, so that on waking the grant has arrived but the lease has run out.
         machine.frozenUntil = bench.now + LeaseScheduleTests.lease.nanoseconds
         bench.run(for: LeaseScheduleTests.lease)
         bench.run(for: .seconds(1))
@@ -147,8 +147,9 @@ import Testing
 
     // MARK: The leader's side
 
-    /// The leader is frozen and deposed; on waking it handles a renewal from a holder that reaches
-    /// no other node, before it learns of its successor.
+    /// Freezes the leader until it is deposed, and cuts a holder off from all other nodes.
+    ///
+    /// On waking, the old leader handles the holder's renewal before it learns of the new leader.
     private func renewWithDeposedLeader(mutation: LockMutation?) throws -> LockBench {
         let bench = bench(4, mutation: mutation)
         let old = leader(of: bench)
@@ -184,7 +185,7 @@ import Testing
         let machine = try #require(bench.machines[4])
         let session = try #require(machine.session)
         bench.isolate(4)
-        // The expiry is proposed, and can't be committed: followers get no entries any more.
+        // Keep log entries from the followers, so that the proposed expiry cannot be committed.
         bench.filter = { _, message in
             guard case .raft(let raft) = message,
                 case .append(let index, let term, _, let commit, let round, let quiescence) =
@@ -218,7 +219,7 @@ import Testing
         #expect(bench.run(atMost: .seconds(2)) { bench.record.gone[session] != nil })
     }
 
-    /// A holder dies, then the leader, just before it would expire the holder's session.
+    /// Kills a holder, and then kills the leader just before it would expire the holder's session.
     private func failOver(
         mutation: LockMutation?
     ) throws -> (bench: LockBench, session: SessionID, elected: Int64) {
@@ -254,8 +255,8 @@ import Testing
         #expect(!bench.record.violations.isEmpty)
     }
 
-    /// Leases become longer, and are renewed; then the only voter restarts, and as leader replays
-    /// log entries from when they were short.
+    /// A holder renews its lease after the lease length was raised, and then the only voter
+    /// restarts and replays log entries that still have the short length.
     @Test func `a replayed session opening does not shorten a lease renewed since`() throws {
         let bench = bench(2)
         let machine = try #require(bench.machines[2])
@@ -336,7 +337,8 @@ import Testing
         bench.isolate(4)
         bench.run(for: .seconds(15))
         #expect(bench.record.gone.count == 1)
-        // Safety is not guaranteed here; this is why the lock assumes bounded drift.
+        // With this much drift, a fast leader breaks safety. That is why the lock assumes bounded
+        // drift.
         #expect(bench.record.violations.isEmpty == (drift.leader < 0))
     }
 }

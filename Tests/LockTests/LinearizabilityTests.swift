@@ -25,7 +25,8 @@ import Testing
 
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
-        /// Each operation (`w1` writes 1, `r1` reads 1), its call time, and its return time if any.
+        /// The operations, each as its name (`w1` writes 1, `r1` reads 1), its call time, and its
+        /// return time if it returned.
         let history: [(String, Int64, Int64?)]
         let isLinearizable: Bool
     }

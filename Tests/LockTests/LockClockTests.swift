@@ -34,7 +34,7 @@ import Testing
         #expect(passed == UInt64(bench.now - before.time))
     }
 
-    /// A follower's estimate of the clock is an hour ahead; then it becomes leader.
+    /// A follower whose estimate of the lock's clock is an hour ahead becomes leader.
     @Test(arguments: [false, true])
     func `no backoff ends early because a new leader's clock estimate was ahead`(
         hasEntriesToApply: Bool
@@ -83,14 +83,15 @@ import Testing
         #expect(machine.running[LockClockTests.task] != nil)
     }
 
-    /// Otherwise, forgetting the node could free its tasks while the old lease is still valid.
+    /// If the new session ended sooner, `nodes forget` could free the node's tasks while its old
+    /// lease is still valid.
     @Test func `a session lasts at least as long as the lease of the session it replaces`() throws {
         let bench = LockBench(seed: 19)
         bench.bootstrap(3)
         let leader = try #require(bench.machines[leader(of: bench)])
         let holder = leader.number % 3 + 1
         let last = try #require(bench.machines[holder]?.session)
-        // This lease was granted when leases were longer.
+        // Simulate a 60 s lease that was granted before the lease length was reduced.
         let until = leader.local(bench.now) + .seconds(60)
         let before = try #require(leader.node?.table)
         leader.node?.leadership?.leases.promise(last, until: until, table: before)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Lock
 
-/// Each test changes a table as a bug would, in a process of its own.
+/// Each test corrupts a lock table as a bug would, in a separate process.
 @Suite struct LockInvariantTests {
     private static let task = TaskID(Wide128(high: 7, low: 7))
     private static let birth = BirthDot(origin: BootID(5), sequence: 1)

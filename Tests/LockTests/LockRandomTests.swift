@@ -9,7 +9,7 @@ import Testing
 @Suite struct LockRandomTests {
     static let tasks = (1...8).map(LockBench.task)
 
-    /// A bench of one to five nodes after a phase of faults.
+    /// Runs one to five nodes under random faults for `span`, and returns their bench.
     static func play(
         seed: UInt64, span: Duration = .seconds(30), configuration: LockConfiguration? = nil
     ) -> LockBench {
@@ -114,7 +114,7 @@ import Testing
         }
     }
 
-    /// The other mutations need a scripted schedule: see `RuleScheduleTests`.
+    /// Mutations that are not listed here need a scripted schedule; see `RuleScheduleTests`.
     @Test(
         .slow,
         arguments: [

@@ -10,7 +10,7 @@ import Testing
     private let task = TaskID(Wide128(high: 7, low: 7))
     private let birth = BirthDot(origin: BootID(5), sequence: 1)
 
-    /// A table with a session of each node: 1 and 2.
+    /// A table in which two nodes have opened sessions, with the IDs 1 and 2.
     private func table() -> Driver {
         var driver = Driver()
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: node)
@@ -27,7 +27,7 @@ import Testing
             SessionID(session))
     }
 
-    /// Applies operations as entries with rising indices.
+    /// Applies operations to a lock table, as log entries with rising indices.
     struct Driver {
         var table = LockTable(leaseLength: .seconds(5))
         var index: UInt64 = 0
@@ -224,8 +224,10 @@ import Testing
         #expect(answer18 == nil)
     }
 
-    /// Found with `simulate run --faults clone,…`: a duplicate was accepted for a while, and then
-    /// the original's retry of an applied request got no answer.
+    /// Regression test for a bug found with `simulate run --faults clone,…`.
+    ///
+    /// After the lock had served a node's duplicate for a while, the original retried a request
+    /// that was already applied, and got no answer.
     @Test func `an earlier instance that keeps running gets its last answer again`() {
         var driver = table()
         let first = LockRequest(
@@ -264,7 +266,7 @@ import Testing
         #expect(answer19 == [.collected])
     }
 
-    /// Only broken nodes give two tasks one birth dot, but replicas must still agree.
+    /// Two tasks share a birth dot only if a node is broken, but even then replicas must agree.
     @Test func `tasks with one birth dot are collected together, whichever came last`() throws {
         var driver = table()
         let outcome = TaskOutcome(kind: .complete)

@@ -5,9 +5,10 @@ import Testing
 @testable import LockHarness
 @testable import Raft
 
-/// A starting node defers to voters that report longer logs, for one lease at most.
+/// A starting node lets voters that report longer logs win the election, but waits for them for one
+/// lease at most.
 @Suite struct LogEndTests {
-    /// A log end beyond every real log in these tests.
+    /// A last log position that is later than that of any real log in these tests.
     private static let far = RaftLogEnd(term: 1_000, index: 1)
 
     private func leader(of bench: LockBench) -> Int {
@@ -61,7 +62,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// The voter may also have lied about its log.
+    /// The wait is limited because the voter may have lied about its log.
     @Test func `a voter that reported a long log and vanished blocks elections for a lease`() {
         let bench = stopped(seed: 10)
         for number in 1...2 { bench.start(number) }
@@ -82,7 +83,7 @@ import Testing
         func isOutdone() -> Bool? { bench.machines[2]?.node?.isOutdone }
         tell(2, LogEndTests.far, by: 9, in: bench)
         #expect(isOutdone() == false)
-        // Machine 5 may be a voter by now.
+        // Machine 5 is a member and may have become a voter meanwhile, so its report counts.
         tell(2, LogEndTests.far, by: 5, in: bench)
         #expect(isOutdone() == true)
         bench.run(for: .seconds(6))

@@ -70,7 +70,8 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// The node's log may predate the current leader's promotion to voter.
+    /// Such a node's log may be out of date, so a sender that it lists as a non-voter may be the
+    /// current leader.
     @Test func `a node without a leader accepts non-voters, but not a jump to the last term`() {
         let bench = LockBench(seed: 62)
         bench.bootstrap(5)

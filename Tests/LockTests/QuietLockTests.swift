@@ -22,8 +22,10 @@ import Testing
         bench.machines.values.first { $0.node?.isLeader == true }?.number ?? 0
     }
 
-    /// `most` is in messages per second and node: a renewal and its answer every 8 s, plus the
-    /// leader's heartbeats to four voters every 5 s.
+    /// `most` limits the messages per second and node.
+    ///
+    /// The expected traffic is each node's renewal and its answer every 8 s, plus the leader's
+    /// heartbeats to four voters every 5 s.
     @Test(.slow, arguments: [(5, 0.6), (20, 0.36)])
     func `an idle lock sends few messages, however many nodes use it`(count: Int, most: Double) {
         let bench = bench(count)

@@ -19,7 +19,7 @@ import Testing
         return (bench.machines[leader]?.node?.voters ?? []).map(LockBench.number)
     }
 
-    /// Four machines, in which a crashed voter has been replaced by the fourth.
+    /// Four machines, of which the fourth has replaced a crashed voter.
     private func benchWithAnAbsentVoter(seed: UInt64) throws -> (bench: LockBench, absent: Int) {
         let bench = LockBench(seed: seed)
         bench.bootstrap(4)
@@ -31,7 +31,8 @@ import Testing
         return (bench, absent)
     }
 
-    /// Each node is the first surviving voter according to its own list of voters.
+    /// The two nodes have different lists of voters, so each considers itself the first surviving
+    /// voter.
     @Test func `two operators who force a quorum at the same time get one lock`() throws {
         let (bench, absent) = try benchWithAnAbsentVoter(seed: 61)
         let last = try #require(leaders(of: bench).first)
@@ -83,7 +84,8 @@ import Testing
 
     // MARK: Two locks
 
-    /// Kills one of three voters, and splits the rest into two halves of a voter and a non-voter.
+    /// Kills one of three voters, and partitions the other nodes into two halves, each with one
+    /// voter and one non-voter.
     private func halves(of bench: LockBench) throws -> [[Int]] {
         bench.bootstrap(5)
         let voters = voters(of: bench)
@@ -121,7 +123,7 @@ import Testing
         #expect(isOne)
         #expect(leaders(of: bench).count == 1)
         #expect(bench.record.otherLocks[firsts[1 - winner]] == true)
-        // The losing lock's claims are free.
+        // The claims that the losing lock had granted are free again.
         #expect(bench.machines[firsts[winner]]?.running.count == 1)
         #expect(bench.machines[firsts[1 - winner]]?.running.isEmpty == true)
         bench.acquire(firsts[winner], [firsts[1 - winner]])
@@ -137,7 +139,7 @@ import Testing
         bench.step(1, .received(encoded, from: LockBench.id(2)))
         #expect(bench.record.otherLocks == [1: false])
         #expect(bench.machines[1]?.node?.generation == 1)
-        // The report is not repeated for every message.
+        // A second message from the other lock causes no second report.
         bench.record.otherLocks = [:]
         bench.step(1, .received(encoded, from: LockBench.id(2)))
         #expect(bench.record.otherLocks.isEmpty)

@@ -196,7 +196,8 @@ import Testing
         #expect(bench.machines[2]?.node?.mayAcquire == true)
     }
 
-    /// The machine had run for weeks, so by its new clock the old lease would last for weeks.
+    /// A reboot resets the monotonic clock, so after weeks of uptime the stored lease would seem
+    /// valid for weeks.
     @Test func `a lease from before a reboot is over, however often the daemon starts`()
         throws
     {
@@ -228,14 +229,14 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// After the last generation, no new quorum could ever be forced.
+    /// A node in the last possible generation could never force a new quorum.
     @Test func `no message can move a node to the last generation`() {
         let bench = LockBench(seed: 56)
         bench.bootstrap(3)
         bench.crash(2, isReboot: true)
         bench.isolate(2)
         bench.start(2)
-        // First, the node waits for its own leader.
+        // After a start, the node waits for a leader of its own generation. Let that wait pass.
         bench.run(for: bench.configuration.requestTimeout * (RollbackGuard.pollTimeouts + 1))
         func generation(after told: UInt32) -> UInt32? {
             let message = LockMessage.ofGeneration(told, .redirect(leader: LockBench.id(3)))
@@ -246,7 +247,7 @@ import Testing
         #expect(generation(after: .max) == 1)
         #expect(generation(after: furthest + 1) == 1)
         #expect(generation(after: furthest) == furthest)
-        // Repeated steps are rate limited.
+        // A second jump in generation is refused until the request timeout has passed.
         #expect(generation(after: furthest + 1) == furthest)
         bench.run(for: bench.configuration.requestTimeout)
         #expect(generation(after: furthest + 1) == furthest + 1)
@@ -270,7 +271,7 @@ import Testing
         return machine.node?.recoveryRefusal(at: machine.local(bench.now))
     }
 
-    /// The disks of two voters have lost their logs: they answer, and never vote again.
+    /// Two voters have lost their logs, so they still answer messages but never vote again.
     @Test func `voters that lost their logs block a forced quorum only for a while`()
         throws
     {
@@ -280,7 +281,7 @@ import Testing
         for voter in [1, 2] { bench.crash(voter) }
         bench.lostLogs = [1, 2]
         for voter in [1, 2] { bench.start(voter) }
-        // The last voter's lease was still valid for a moment.
+        // The wait starts only when the third voter's lease ends, so one timeout is not enough.
         bench.run(for: QuorumRecovery.idleVoterTimeout)
         #expect(refusal(3, in: bench) == .voters(inReach: 3, of: 3))
         #expect(refusal(1, in: bench) == .lostLog)
@@ -294,7 +295,8 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// All voters have rebooted and know no leader yet; then one of them gets only gossip.
+    /// All voters have rebooted and know no leader yet; then one of them is cut off from the lock's
+    /// messages, but not from gossip.
     @Test func `silent voters are not mistaken for permanent non-voters`() throws {
         let bench = LockBench(seed: 56)
         bench.bootstrap(3, settle: .seconds(8))

@@ -4,7 +4,9 @@ import Testing
 
 @testable import Lock
 
-/// Every rule of the lock has a schedule that breaks without it; `Docs/Internals/Safety.md` lists them.
+/// For every rule of the lock, a scripted schedule fails when the rule is turned off.
+///
+/// `Docs/Internals/Safety.md` lists the rules.
 @Suite struct RuleScheduleTests {
     @Test(.slow, arguments: LockMutation.allCases)
     func `a rule holds in its schedule, and the schedule notices when it is broken`(

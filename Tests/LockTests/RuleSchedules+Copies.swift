@@ -6,8 +6,8 @@ import Model
 // MARK: - Copies of a data directory
 
 extension RuleSchedules {
-    /// A duplicate opens a session in its node's name from another machine, while the original is
-    /// cut off.
+    /// While a node is cut off, its duplicate on another machine opens a session under the same
+    /// node ID.
     func clonedDirectory() -> [String] {
         let bench = bench(4, claimer: 4)
         let opening = openingOfDuplicate(in: bench)
@@ -22,13 +22,13 @@ extension RuleSchedules {
         return bench.record.violations + (isFree ? [] : ["the task is stuck"])
     }
 
-    /// Two machines boot from an image of a third machine, which is gone.
+    /// Two machines boot from a disk image of a third machine, which no longer runs.
     func goldenImage() -> [String] {
         let bench = bench(4)
         bench.areMachinesAlike = true
         bench.crash(4)
         bench.clone(4)
-        // Peers reply to the duplicate that last sent to them.
+        // Route the node's messages to this duplicate, as peers reply to whichever one sent last.
         bench.mailboxes[4] = 104
         bench.run(for: .seconds(3))
         claim(bench, 104)
@@ -45,8 +45,8 @@ extension RuleSchedules {
         return bench.record.violations + (wasHeld ? [] : ["nobody ever held the task"])
     }
 
-    /// The leader's duplicate claims while the leader is cut off; then the original leads again,
-    /// and replaces the duplicate's session.
+    /// The leader is cut off and its duplicate claims a task; then the original becomes leader
+    /// again and replaces the duplicate's session.
     func copyOfTheLeader() -> [String] {
         // Long leases, so that none expires.
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(60)))
@@ -65,7 +65,7 @@ extension RuleSchedules {
         }
         bench.crash(copy)
         bench.mailboxes = [:]
-        // Drop the original's requests, so that it opens its session locally, as leader.
+        // Drop the original's requests, so that it can open its session only once it is the leader.
         _ = capture(bench, letsPass: false) { $0.from == original && isRequest($1) }
         for _ in 0..<20 where leader(of: bench) != original {
             bench.heal()
@@ -84,18 +84,20 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// Runs every case of `Copy`, in each of which a holder's duplicate opens a session while the
-    /// holder is cut off and keeps running.
+    /// Runs every case of `Copy`.
+    ///
+    /// In each, a holder is cut off but keeps running, and its duplicate opens a session.
     func copyOfACutOffHolder() -> [String] {
         Copy.allCases.flatMap(copy)
     }
 
     enum Copy: CaseIterable {
-        /// The duplicate keeps no claim, and asks within the holder's lease or after it.
+        /// The duplicate opens a session without the holder's claim, before or after the holder's
+        /// lease ends.
         case asksWithinTheLease, asksAfterTheLease
         /// The duplicate finds the claim on its disk, takes it over and releases it.
         case namesTheClaim
-        /// The duplicate keeps no claim, and the task may not restart.
+        /// The duplicate opens a session without the holder's claim, and the task may not restart.
         case asksDuringTheLastAttempt
     }
 
@@ -109,8 +111,10 @@ extension RuleSchedules {
         }
     }
 
-    /// The task may be closed as lost only once its holder can no longer start it, even if the
-    /// holder keeps renewing.
+    /// A duplicate replaces the session of a holder whose task may not restart.
+    ///
+    /// The lock must close the task as lost, even if the holder keeps renewing, but only once the
+    /// holder can no longer start the task.
     private func copyDuringTheLastAttempt(isCutOff: Bool) -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.restartPolicies[RuleSchedules.task] = .never
@@ -178,7 +182,8 @@ extension RuleSchedules {
         return bench.record.violations + (isFree ? [] : ["the task is stuck"])
     }
 
-    /// A voter's duplicate is partitioned with the third voter, while the two others continue.
+    /// A partition puts one voter's duplicate and a second voter on one side, and the original and
+    /// the leader on the other.
     func copyOfAVoter() -> [String] {
         let bench = bench(3)
         bench.knowsCopies = true

@@ -7,8 +7,9 @@ import Raft
 // MARK: - The leader
 
 extension RuleSchedules {
-    /// The leader is frozen and deposed; on waking it handles a renewal from a holder that reaches
-    /// no other node, before it learns of its successor.
+    /// The leader is frozen until it is deposed, and a holder is cut off from all other nodes.
+    ///
+    /// On waking, the old leader handles the holder's renewal before it learns of the new leader.
     func renewalByADeposedLeader() -> [String] {
         let bench = bench(4, claimer: 4)
         let old = leader(of: bench)
@@ -19,7 +20,7 @@ extension RuleSchedules {
         return bench.record.violations
     }
 
-    /// A holder dies, then the leader, just before it would expire the holder's session.
+    /// A holder dies, and then the leader dies just before it would expire the holder's session.
     func failOver() -> [String] {
         let bench = bench(5, claimer: 4)
         bench.isolate(4)
@@ -43,7 +44,7 @@ extension RuleSchedules {
         return bench.record.violations + (bench.record.gone.isEmpty ? ["nobody is gone"] : [])
     }
 
-    /// The expiry is proposed, and can't be committed yet; a renewal arrives.
+    /// A renewal arrives after the session's expiry was proposed, but before it is committed.
     func renewalAfterTheProposal() -> [String] {
         let bench = bench(4)
         let leader = leader(of: bench)
@@ -72,7 +73,8 @@ extension RuleSchedules {
         let bench = bench(4, claimer: 4)
         bench.areMachinesAlike = true
         guard let machine = bench.machines[4] else { return ["no machine"] }
-        // The leader knows of an old renewal only; the next one is about to be sent.
+        // Wait until just before the next renewal, when the leader's last one is as old as
+        // possible.
         let isDue = bench.run(atMost: .seconds(3)) {
             let due = machine.node?.client.renewals.due ?? .distantFuture
             return machine.node?.client.renewals.isAwaited == false
@@ -91,7 +93,7 @@ extension RuleSchedules {
 
     /// One voter lags, one has its disk restored from a backup, and the up-to-date voter stops.
     ///
-    /// The backup is from a moment before, or from before its node became a voter.
+    /// The backup is either recent, or from before the restored node became a voter.
     func rolledBackVoter() -> [String] {
         rolledBackVoter(isEarly: false) + rolledBackVoter(isEarly: true) + rolledBackBootstrapNode()
             + rolledBackWithoutItsVote() + rolledBackLeader()
@@ -135,7 +137,7 @@ extension RuleSchedules {
         return problems + bench.record.violations
     }
 
-    /// All voters are replaced, and two return without knowing that they no longer vote.
+    /// All voters are replaced, and two of the old ones return without knowing that.
     ///
     /// One was cut off; the other's disk is restored from an earlier backup.
     private func rolledBackWithoutItsVote() -> [String] {
@@ -156,7 +158,8 @@ extension RuleSchedules {
         bench.machines[2]?.disk = copy
         bench.heal()
         bench.start(2)
-        // Run past the period after a start in which any member's report counts.
+        // For one lease after a start, a node trusts any member's report of a longer log. Run past
+        // that.
         for _ in 0..<30 { claim(bench, 2) }
         let leads = former.filter { bench.machines[$0]?.node?.isLeader == true }
         let holds = bench.machines[4]?.running[RuleSchedules.task] != nil
@@ -164,7 +167,8 @@ extension RuleSchedules {
             + (leads.isEmpty ? [] : ["\(leads) lead, and vote no more"])
     }
 
-    /// The bootstrap node's disk is restored to when it voted alone; at first it gets no log.
+    /// The bootstrap node's disk is restored to when it was the only voter, and at first the node
+    /// receives no log entries.
     private func rolledBackBootstrapNode() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(60)))
         bench.bootstrap(2)
@@ -213,7 +217,7 @@ extension RuleSchedules {
         bench.start(complete)
         bench.run(for: .seconds(8))
         if leader(of: bench) != complete { problems.append("the complete one does not lead") }
-        // The holder may have renewed in time.
+        // Release the claim explicitly, since the holder's session may have survived the outage.
         bench.release(4, RuleSchedules.task)
         for _ in 0..<12 { claim(bench, 5) }
         if bench.record.grants < 2 { problems.append("the task is stuck") }
@@ -246,7 +250,7 @@ extension RuleSchedules {
         return bench.record.violations + (bench.record.gone.isEmpty ? ["nobody is gone"] : [])
     }
 
-    /// All answers are held back until the lease is over, then they arrive.
+    /// Holds back the matching answers until the lease is over, and then delivers them.
     private func withLateAnswers(
         _ isWanted: @escaping (LockMessage) -> Bool
     ) -> (bench: LockBench, wires: [LockBench.Wire]) {

@@ -6,7 +6,8 @@ import Model
 // MARK: - Paused tasks
 
 extension RuleSchedules {
-    /// Before a drop is applied, the holder returns, and then its duplicate replaces the session.
+    /// A request to drop a paused claim is applied late, after the holder has returned and its
+    /// duplicate has replaced its session.
     func lateDrop() -> [String] {
         var driver = TableDriver()
         driver.table.mutation = configuration().mutation
@@ -46,7 +47,8 @@ extension RuleSchedules {
         return dropWithoutPatience(in: bench)
     }
 
-    /// The holder has not learned of the new generation, and its old lease is still valid.
+    /// A claim is dropped right after a new quorum is forced, while its holder, unaware of that,
+    /// still has a valid lease.
     func dropRightAfterRecovery() -> [String] {
         let bench = pausingBench(5)
         claim(bench, 5)
@@ -55,7 +57,8 @@ extension RuleSchedules {
         return dropWithoutPatience(in: bench)
     }
 
-    /// A paused voter forces a new quorum, unaware that another node has taken its task.
+    /// A voter with a paused task forces a new quorum, unaware that another node has taken over the
+    /// task.
     func recoveryOnAStaleTable() -> [String] {
         let bench = pausingBench(5)
         let first = leader(of: bench)
@@ -75,7 +78,7 @@ extension RuleSchedules {
         let isResumed = bench.run(atMost: Self.lease * 4) {
             bench.machines[holder].map { bench.isLive(Self.task, on: $0) } == true
         }
-        // Ignore falling tokens: a stale table has the older token, with or without the rule.
+        // Ignore that the fencing token fell: the stale table causes that with or without the rule.
         let overlaps = bench.record.violations.filter { !$0.contains("fell from") }
         return overlaps + (isResumed ? [] : ["the task is stuck"])
     }
@@ -100,7 +103,8 @@ extension RuleSchedules {
         return bench
     }
 
-    /// Makes the leader drop every absent claim at once.
+    /// Makes the leader drop the claims of absent holders at once, without waiting out their
+    /// patience.
     private func dropWithoutPatience(in bench: LockBench) -> [String] {
         for _ in 0..<200 where bench.record.dropped.isEmpty {
             let leader = leader(of: bench)

@@ -9,8 +9,8 @@ import Raft
 extension RuleSchedules {
     /// Cuts a voter off, kills the two others, and forces a new quorum on the survivor.
     ///
-    /// Machine 5 holds the task, and renewed its lease after the last voter lost its own. The
-    /// recovery poll cannot reach it.
+    /// Machine 5 holds the task, and its lease outlasts the survivor's. The recovery poll cannot
+    /// reach machine 5.
     func recoverOnLastVoter(in bench: LockBench, knowing known: LockRecovery = LockRecovery())
         -> Int
     {

@@ -3,11 +3,13 @@ import Model
 @testable import Lock
 @testable import LockHarness
 
-/// Leases get shorter when a third voter joins. Machine 1 leads, and machine 2 holds the task.
+/// Schedules in which leases get shorter because a third voter joins.
+///
+/// Machine 1 is the leader, and machine 2 holds the task.
 extension RuleSchedules {
     static let longLease = lease * 8
 
-    /// The holder ignores the leader's request, as release 0.1.0 does.
+    /// The holder ignores the leader's request to shorten its lease, as release 0.1.0 does.
     func holderOfAnEarlierVersion() -> [String] {
         let bench = twoNodes()
         _ = dropLimits(in: bench)
@@ -55,7 +57,8 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// A confirmation is delayed while the third voter leaves and another one comes.
+    /// The holder's confirmation of a short lease arrives late, after the third voter has left and
+    /// another has joined.
     func confirmationFromBeforeALongLease() -> [String] {
         let bench = twoNodes()
         let confirmations = capture(bench, letsPass: false) { wire, message in
@@ -99,7 +102,8 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// The survivors of a lost quorum are enough for three voters, and know nothing of the holder.
+    /// A new quorum is forced on survivors that are enough for three voters, and so for short
+    /// leases, but know nothing of the holder's long lease.
     func threeVotersWhileRecovering() -> [String] {
         let bench = twoNodes()
         _ = dropLimits(in: bench)

@@ -4,7 +4,8 @@ import Raft
 @testable import Lock
 @testable import LockHarness
 
-/// For each rule of the lock, a schedule that fails without it and returns the violations.
+/// Scripted schedules, one for each rule of the lock, that return the violations which occur if the
+/// rule is turned off.
 struct RuleSchedules {
     let rule: LockMutation
     let isBroken: Bool
@@ -122,7 +123,7 @@ struct RuleSchedules {
         if case .request = message { true } else { false }
     }
 
-    /// Strips the entries from appends, so that nothing is committed but the leader stays.
+    /// Strips the entries from appends, so that nothing is committed but the leader is not deposed.
     func withoutEntries(_ message: LockMessage) -> LockMessage {
         guard case .raft(let raft) = message,
             case .append(let index, let term, _, let commit, let round, let quiescence) =

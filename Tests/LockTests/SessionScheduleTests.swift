@@ -145,7 +145,7 @@ import Testing
         #expect(bench.record.gone.count == 1)
         bench.acquire(leader(of: bench), [1])
         bench.run(for: .milliseconds(300))
-        // The claim's end is unknown, so the retry hint must not cause rapid retries.
+        // Nobody knows when the claim will end, so the denial suggests waiting a whole lease.
         #expect(
             bench.record.denials.last
                 == .heldBy(LockBench.id(4), token, retryAfter: SessionScheduleTests.lease))
@@ -301,7 +301,7 @@ import Testing
         for _ in 0..<count { bench.step(number, .close(LockBench.task(9), nil, outcome)) }
     }
 
-    /// Somebody cancels a whole backlog at a node that is cut off, and then a program ends there.
+    /// A cut-off node's request queue is filled with cancels, and then a task ends on that node.
     @Test(.slow, arguments: [false, true])
     func `a claim ends though the queue is full`(isClosed: Bool) {
         let bench = bench(4, claiming: [1], on: 4)
@@ -355,7 +355,7 @@ import Testing
         }
     }
 
-    /// The nodes that a joiner to a cluster of three asks for a session, when none answers.
+    /// The nodes that a joiner asks for a session when no node of a three-node cluster answers.
     private func asked(with guide: NodeID, times: Int) throws -> [NodeID] {
         let bench = bench(3)
         let members = try #require(bench.machines[1]?.node?.members.all)

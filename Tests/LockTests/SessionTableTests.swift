@@ -56,7 +56,7 @@ import Testing
     @Test func `a late opening from an earlier instance does not displace the newer session`() {
         var driver = TableDriver()
         driver.apply([open(1)], of: node)
-        // Two instances of the node name the same predecessor: the first entry wins.
+        // Two instances of the node each try to replace session 1. The first in the log wins.
         driver.apply([open(3, after: 1)], of: node)
         driver.apply([acquire(1, for: 3)], of: node)
         #expect(driver.apply([open(2, after: 1)], of: node) == [.succeeds(SessionID(3))])
@@ -130,7 +130,8 @@ import Testing
                     .acquire(request, SessionID(9)),
                     .close(request.task, nil, canceled, birth: request.birth),
                 ], of: other) == [held, held])
-        // The sender could be either machine, so it can neither end the claim nor acquire it.
+        // A request with this node ID could come from the original or the duplicate, so it may
+        // neither end the claim nor acquire it.
         #expect(
             driver.apply(
                 [

@@ -7,7 +7,8 @@ import Testing
 
 /// The long leases of a small cluster end soon after its third voter joins.
 @Suite struct ShorteningTests {
-    /// Any node may die, including the leader, and its claim may predate the third node.
+    /// The test kills each node in turn, including the leader and nodes whose claim was granted
+    /// before the third node joined.
     @Test(arguments: [1, 2, 3])
     func `a node that dies five seconds after the third has joined is expired in one short lease`(
         victim: Int
@@ -31,7 +32,7 @@ import Testing
         #expect(bench.record.violations == [] && bench.record.lapses == 0)
     }
 
-    /// Nodes join during the faults, and in half of the runs a guard is frozen.
+    /// Runs a cluster that grows under random faults, with a frozen guard for half of the seeds.
     static func grow(seed: UInt64, mutation: LockMutation? = nil) -> LockBench {
         var configuration = LockConfiguration(profile: .local)
         configuration.leaseLengthWithFewVoters = .seconds(60)
@@ -49,7 +50,7 @@ import Testing
             bench.run(for: bench.random.duration(upTo: .milliseconds(300)))
             LockRandomTests.disturb(bench)
         }
-        // Kill the victim, to test the last lease that it was granted.
+        // Kill the victim, so that the checker sees whether its last lease is honored.
         bench.heal()
         for number in 1...4 { bench.start(number) }
         bench.run(for: .seconds(3))
@@ -62,7 +63,8 @@ import Testing
         let benches = (Array(0..<12) + [88, 132]).map { Self.grow(seed: $0) }
         #expect(benches.flatMap(\.record.violations) == [])
         #expect(benches.count { $0.record.shortenings > 0 } >= 6)
-        // About one seed in a hundred shows this bug; search on in case the traces have changed.
+        // About one seed in a hundred shows this bug. Try many, since code changes shift which ones
+        // do.
         let isCaught = (88..<600).contains {
             !Self.grow(seed: $0, mutation: .confirmsBeforeGuard).record.violations.isEmpty
         }

@@ -4,9 +4,10 @@ import Testing
 
 @testable import Lock
 
-/// Laws of the table over random commands: deterministic, canonical, consistent, rising tokens.
+/// Under random commands, the lock table stays deterministic and consistent, encodes canonically,
+/// and grants rising tokens.
 @Suite struct TableLawTests {
-    /// Random commands of three nodes and a leader on six tasks.
+    /// Generates random commands from three nodes and a leader, for six tasks.
     struct Source {
         var random: SeededGenerator
         var lastSessions: [NodeID: SessionID] = [:]
@@ -186,7 +187,8 @@ import Testing
         let node = NodeID(Wide128(high: 1, low: 1))
         let task = TaskID(Wide128(high: 7, low: 1))
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: node)
-        // The node guesses its own entry's index; `replay` increments the index once more.
+        // The node guesses the token that its own request will be granted. Add 2, since `replay`
+        // increments the index once more.
         let guess = FencingToken(generation: 1, index: driver.index + 2)
         let answers = driver.apply(
             [
@@ -210,7 +212,7 @@ import Testing
         let node = NodeID(Wide128(high: 1, low: 1))
         let tasks = (1...3).map { TaskID(Wide128(high: 7, low: $0)) }
         driver.apply([.openSession(SessionID(1), keeping: [], after: nil)], of: node)
-        // Room for exactly two tasks.
+        // Limit the table's size to exactly two tasks.
         driver.table.entriesSizeBytesMax = 2 * 80
         let answers = driver.apply(tasks.map { acquire($0) }, of: node)
         let token = FencingToken(generation: 1, index: driver.index)

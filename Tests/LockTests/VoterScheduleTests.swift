@@ -48,7 +48,7 @@ import Testing
             bench.run(for: .seconds(2))
             #expect(voters(of: bench).count == count)
         }
-        // The lock survives each departure; the last two members have one voter.
+        // The lock survives each departure. Once only two members remain, just one of them votes.
         for (number, count) in [(7, 5), (2, 5), (6, 3), (3, 3), (5, 1)] {
             leave(number, in: bench)
             let isSo = bench.run(atMost: .seconds(30)) { voters(of: bench).count == count }
@@ -65,14 +65,15 @@ import Testing
         let before = voters(of: bench)
         let dead = before.first { $0 != leader(of: bench) } ?? 0
         bench.crash(dead)
-        // Wait until the change is complete, since the old majority counts until then.
+        // Wait until the voter change is complete: until then it needs a majority of the old voters
+        // too.
         let isReplaced = bench.run(atMost: .seconds(15)) {
             let voters = voters(of: bench)
             return !voters.contains(dead) && voters.count == 3
                 && voters.allSatisfy { isSettled($0, in: bench) }
         }
         #expect(isReplaced)
-        // The lock survives a second loss, since the first voter was replaced.
+        // The lock survives the loss of a second voter, since the first lost voter was replaced.
         let survivor = voters(of: bench).first { !before.contains($0) } ?? 0
         bench.crash(before.first { $0 != dead } ?? 0)
         bench.acquire(survivor, [1])
@@ -110,7 +111,7 @@ import Testing
         #expect(isReplaced)
     }
 
-    /// Three machines; the log does not reach the third one, though it looks alive.
+    /// Three machines, of which the third looks alive but receives no log entries.
     private func benchWithADeafJoiner() -> LockBench {
         let bench = LockBench(seed: 50)
         bench.filter = { wire, message in
@@ -171,7 +172,7 @@ import Testing
         bench.start(others[0])
         bench.run(for: .seconds(1))
         #expect(voters(of: bench) == before)
-        // The returned voter lets the lock survive the next loss.
+        // Since the first voter is back, the lock survives the loss of another.
         bench.crash(others[1])
         let isReplaced = bench.run(atMost: .seconds(10)) {
             voters(of: bench) == (1...4).filter { $0 != others[1] }
@@ -304,7 +305,8 @@ import Testing
         leave(old, in: bench)
     }
 
-    /// Found with `simulate run --faults leave,…`: the node never learned that it was replaced.
+    /// Regression test for a bug found with `simulate run --faults leave,…`, in which a leaving
+    /// voter never learned that it had been replaced.
     @Test func `a replaced voter finds the leader to leave, though it has no session`() {
         let bench = LockBench(seed: 53)
         bench.bootstrap(4)

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The table that log reads, stats, signals and exec commands wait in.
+/// The table of pending requests to peers: log reads, stats, signals and exec commands.
 @Suite struct QueryTableTests {
     private static let peer = NodeID(Wide128(high: 1, low: 2))
 

@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-/// The buffers of an exec session at and past their bounds, and its wire format.
+/// Tests the size limits of an exec session's buffers, and its wire format.
 @Suite struct ExecSessionTests {
     @Test func `output is handed over in order, and again until it is confirmed`() throws {
         var buffer = ExecOutputBuffer()

@@ -15,7 +15,7 @@ import Testing
         #expect(OutcomeReason(stored: "\0k" + field).cancels == nil)
     }
 
-    /// The first chunk number takes four bytes, and so does each range.
+    /// The encoding takes four bytes for the first chunk number, and four for each range.
     @Test(arguments: [0, 1])
     func `ranges that do not fit are left out`(extra: Int) {
         let count = FinalCancels.sizeBytesMax / 4 - 1

@@ -100,7 +100,7 @@ import Testing
             + "\(String(repeating: "01", count: 32)):\(UInt64.max):\(UInt64.max)\0b5:unconfirmed"
         #expect(OutcomeReason("x", outputs: outputs, start: start).bytes == Array(stored.utf8))
         #expect(OutcomeReason(stored: "\0b:").start == CheckpointStart(time: nil))
-        // Files that could not be stored have no tree.
+        // Add a storage failure too. An attempt with such a failure has no tree of output files.
         outputs.log = try Self.tree(2)
         outputs.failure = String(repeating: "x", count: OutcomeReason.failureSizeBytesMax)
         let longest = OutcomeReason(

@@ -3,7 +3,8 @@ import Testing
 
 /// Whether a task restarts, for each policy and each way of ending.
 @Suite struct RestartPolicyTests {
-    /// Whether another attempt follows (success, failure, loss), after `failures` earlier ones.
+    /// Whether a task with `failures` earlier failures restarts after a success, a failure or a
+    /// lost node.
     private struct Row {
         var policy: RestartPolicy
         var failures: UInt32

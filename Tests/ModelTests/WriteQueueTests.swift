@@ -32,8 +32,10 @@ import Testing
         #expect(queue.next() == nil && queue.isIdle)
     }
 
-    /// Found with `simulate run --seed 212`: two components' writes failed together, and one
-    /// component kept writing before its failure was reported.
+    /// Regression test for a bug found with `simulate run --seed 212`.
+    ///
+    /// The writes of two components failed together, and one component kept writing before it was
+    /// told of its failure.
     @Test func `all writes fail until the last failure has been reported to the core`() throws {
         var queue = WriteQueue()
         submit(1...1, to: &queue)

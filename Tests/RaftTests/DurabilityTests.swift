@@ -41,7 +41,8 @@ import Testing
     }
 
     @Test func `an entry that was replaced and came back counts once it is written again`() {
-        // Writes under way: A at 3 (term 2), then another entry at 3 (term 3), then A again.
+        // Queue three writes to index 3: an entry of term 2, one of term 3, and the first entry
+        // again.
         let bench = led(3)
         bench.slowDisks = [2]
         let one = RaftBench.id(1)

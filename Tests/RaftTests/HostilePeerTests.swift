@@ -131,7 +131,7 @@ import Testing
         #expect(bench.engines[2]?.role == .candidate)
     }
 
-    /// Until then the removed node leads, and may have the only complete log.
+    /// Until its removal is committed, the node may still lead, and may have the only complete log.
     @Test func `a removed member stays named until its removal is committed`() {
         let bench = RaftBench(seed: 1)
         bench.bootstrap([1, 2, 3])

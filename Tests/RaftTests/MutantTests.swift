@@ -3,11 +3,12 @@ import Testing
 
 @testable import Raft
 
-/// Known bugs, put back one at a time: each is caught by the transcript of the rule that it breaks.
+/// Reintroduces known bugs one at a time, and checks that each is caught by the transcript for the
+/// rule that it breaks.
 @Suite struct MutantTests {
     /// How a mutation shows up in a transcript.
     enum Trace {
-        /// A property of the paper's figure 3, or of what must be on disk, is violated.
+        /// A safety property from figure 3 of the Raft paper, or a durability rule, is violated.
         case violation
         /// The output differs from the transcript: progress or stability is lost, but not safety.
         case otherwise
@@ -46,7 +47,8 @@ import Testing
         switch mutation {
         // A transcript would miss this bug, since two leaders' snapshots are identical there.
         case .mixesSnapshots: #expect(SnapshotTests.mixesParts(mutation: mutation))
-        // Not in a transcript: our leader never sends an append that leaves a stale log tail.
+        // No transcript shows this bug. It needs an append that leaves stale entries at the end of
+        // the follower's log, and our leader never sends one.
         case .answersLastIndex: #expect(MutantTests.heard(mutation).acknowledged == 4)
         case .commitsUnchecked: #expect(MutantTests.heard(mutation).committed == 4)
         default: try playTranscript(with: mutation)
@@ -59,7 +61,8 @@ import Testing
         #expect(committed == 2)
     }
 
-    /// A node's response if its log matches up to index 2 and the leader has committed 4.
+    /// The indices that a node acknowledges and commits when its log matches the leader's up to
+    /// index 2, and the leader has committed index 4.
     private static func heard(
         _ mutation: RaftMutation?
     ) -> (acknowledged: UInt64?, committed: UInt64?) {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Raft
 
-/// One test for each statement of the paper's section 5 to 8 that no transcript spells out.
+/// One test for each statement in sections 5 to 8 of the Raft paper that no transcript covers.
 ///
 /// Transcripts: 5.2 `vote-once`, 5.3 `stale-append`, `rejection-hints`, `figure-7`, 5.4.1
 /// `vote-restriction`, 5.4.2 `commit-rule`, `figure-8`, 6 `joint-…`, `lost-change`,
@@ -131,7 +131,7 @@ import Testing
     @Test func `6: a new leader ends the joint change that it finds`() {
         let bench = led()
         bench.step(1, .proposeMembers(voters: [RaftBench.id(1), RaftBench.id(2)]))
-        // The joint entry reaches node 2 alone.
+        // Deliver the joint-consensus entry to node 2 only.
         let index = bench.wires.firstIndex { $0.from == 1 && $0.to == 2 } ?? 0
         bench.deliver(index)
         bench.crash(1)
@@ -139,7 +139,7 @@ import Testing
         bench.now = bench.now + .seconds(10)
         bench.tick(2)
         bench.exchange([2, 3])
-        // Both majorities are needed, and node 2 alone is no majority of (1, 2).
+        // Joint consensus needs a majority of the new voters (1, 2) too, and node 1 is down.
         #expect(bench.engines[2]?.role != .leader)
         bench.start(1)
         for _ in 0..<3 where bench.engines[2]?.role != .leader {

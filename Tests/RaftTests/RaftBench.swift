@@ -19,7 +19,7 @@ final class RaftBench {
     var random: SeededGenerator
     /// The number of voters in a log that `give` creates.
     var givenVoters = 3
-    /// Nodes whose writes stay under way until a test completes them.
+    /// Nodes whose writes stay pending until a test completes them.
     var slowDisks: Set<Int> = []
     private(set) var checker = RaftChecker()
     private(set) var reads: [(node: Int, context: UInt64, index: UInt64)] = []
@@ -45,7 +45,8 @@ final class RaftBench {
         for number in numbers { step(number, .bootstrap(voters: voters)) }
     }
 
-    /// Fills a disk: the first entry names the voters, 1...7, the others are commands.
+    /// Starts a node on a prepared log, whose first entry names the voters and whose other entries
+    /// are commands.
     func give(_ number: Int, term: UInt64, terms: [UInt64]) {
         var write = RaftWrite()
         write.hardState = RaftHardState(term: term, vote: nil)
@@ -70,7 +71,7 @@ final class RaftBench {
         checker.started(number, from: image, members: engine.members)
     }
 
-    /// Stops a node; of its pending writes the first `survivors` had reached the disk.
+    /// Stops a node, and keeps only the first `survivors` of its pending writes on its disk.
     func crash(_ number: Int, survivors: Int = 0) {
         for (write, _) in (writes[number] ?? []).prefix(survivors) {
             disks[number]?.apply(write.durableWrites)
@@ -140,7 +141,7 @@ final class RaftBench {
         step(wire.to, .received(wire.message, from: RaftBench.id(wire.from)))
     }
 
-    /// Delivers everything among these nodes until they are quiet.
+    /// Delivers messages among these nodes until none are left.
     func exchange(_ nodes: Set<Int>, where isWanted: (Wire) -> Bool = { _ in true }) {
         for _ in 0..<10_000 {
             guard

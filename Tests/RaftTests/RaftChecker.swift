@@ -2,9 +2,10 @@ import Model
 
 @testable import Raft
 
-/// Raft's invariants, checked after each step and at each effect.
+/// Checks Raft's invariants after each step and at each effect.
 ///
-/// They are those of the paper's figure 3, and that state is on disk before it is sent.
+/// The invariants are those of figure 3 in the Raft paper, and that a node sends only state that is
+/// already on its disk.
 struct RaftChecker {
     private struct Place: Hashable {
         var index: UInt64
@@ -21,12 +22,12 @@ struct RaftChecker {
         var commitIndex: UInt64
         var appliedIndex: UInt64
         var state: UInt64
-        /// The membership after the previous step, which decides what the current step commits.
+        /// The voters after the previous step, whose majority the current step needs to commit.
         var members: RaftMembers
     }
 
     private(set) var violations: [String] = []
-    /// Every committed entry, as the first node that committed it has it.
+    /// Every committed entry, as recorded from the first node that committed it.
     private(set) var committed: [UInt64: RaftEntry] = [:]
     /// The application's state after each applied entry: a hash of the commands up to there.
     private(set) var states: [UInt64: UInt64] = [0: 0]
@@ -92,7 +93,7 @@ struct RaftChecker {
         if engine.role == .leader { checkDurable(number, engine, instance.members, disks) }
     }
 
-    /// Election safety, and leader completeness.
+    /// Checks Raft's Election Safety and Leader Completeness properties.
     private mutating func checkLeader(_ number: Int, _ engine: RaftEngine) {
         if let other = leaders[engine.term] {
             if other != number { fail("term \(engine.term) has leaders \(other) and \(number)") }
@@ -153,7 +154,8 @@ struct RaftChecker {
         }
     }
 
-    /// Log matching: entries of one index and term are the same, and so is what precedes them.
+    /// Checks Log Matching: two entries with the same index and term are equal, and so are all
+    /// entries before them.
     mutating func wrote(_ write: RaftWrite, by number: Int, _ engine: RaftEngine) {
         for (index, entry) in write.entries {
             guard let previous = engine.log.term(at: index - 1) else { continue }

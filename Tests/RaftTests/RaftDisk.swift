@@ -31,7 +31,7 @@ struct RaftDisk {
         }
     }
 
-    /// Flips a bit of one row's value, or cuts or removes it.
+    /// Corrupts one row by flipping a bit of its value, truncating it or removing it.
     mutating func damage(using random: inout SeededGenerator) {
         let spaces: [DurableSpace] = [.raftState, .raftLog]
         let space = spaces[Int(random.next() % 2)]

@@ -12,7 +12,7 @@ import Testing
     static let seeds =
         ProcessInfo.processInfo.environment["MAGPIE_RAFT_SEEDS"].flatMap { Int($0) } ?? 120
 
-    /// Regression seeds, in which a removed voter is needed as a candidate.
+    /// Seeds that once failed, because only a removed voter could win the election.
     static let found = [530, 575, 882, 1_332]
 
     @Test(.slow, arguments: Array(0..<seeds) + found.filter { $0 >= seeds })
@@ -66,7 +66,7 @@ struct RandomSchedule {
         switch draw {
         case 0..<110:
             guard !bench.wires.isEmpty else { return }
-            // Mostly in order, sometimes not.
+            // Deliver mostly the oldest message, and a random one in a quarter of the cases.
             let reach = bench.random.next() % 4 == 0 ? bench.wires.count : 1
             let index = Int(bench.random.next() % UInt64(reach))
             let wire = bench.wires[index]
@@ -132,7 +132,7 @@ struct RandomSchedule {
         bench.tick(bench.random.next() % 8 == 0 ? number : first ?? number)
     }
 
-    /// Liveness: a network without faults elects a leader that commits, and all catch up.
+    /// Checks liveness: once faults end, a leader is elected and commits, and all nodes catch up.
     mutating func heals() -> Bool {
         cut = []
         bench.slowDisks = []

@@ -2,7 +2,8 @@ import Testing
 
 @testable import Raft
 
-/// Disks rolled back to an earlier state: Raft guarantees nothing then, but must keep running.
+/// When a disk is rolled back to an earlier state, Raft guarantees nothing, but the engine must
+/// keep running.
 @Suite struct RollbackTests {
     @Test func `the same leader resends the entries that a follower's disk lost`() {
         let bench = RaftBench(seed: 1)

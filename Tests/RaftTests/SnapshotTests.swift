@@ -3,7 +3,7 @@ import Testing
 
 @testable import Raft
 
-/// Snapshots in parts, and what compaction leaves.
+/// Tests sending snapshots in parts, and the state of the log after compaction.
 @Suite struct SnapshotTests {
     private static func part(
         _ bench: RaftBench, term: UInt64, from leader: Int, offset: UInt64, _ bytes: [UInt8],
@@ -16,7 +16,7 @@ import Testing
             3, .received(RaftMessage(term: term, content), from: RaftBench.id(leader)))
     }
 
-    /// Whether a follower joins chunks of two different leaders' snapshots.
+    /// Whether a follower wrongly combines parts of two different leaders' snapshots.
     static func mixesParts(mutation: RaftMutation?) -> Bool {
         let bench = RaftBench(seed: 1, mutation: mutation)
         bench.bootstrap([1, 2, 3])

@@ -2,9 +2,11 @@ import Model
 
 @testable import Raft
 
-/// Plays a transcript: each command is followed by the changes it causes and an empty line.
+/// Plays a transcript, in which each command is followed by the changes it causes and an empty
+/// line.
 ///
-/// Only nodes whose state changed are shown. Nodes are numbers; `perform…` has the commands.
+/// Only nodes whose state changed are shown. Nodes are named by number. The `perform…` methods
+/// define the commands.
 final class Transcript {
     struct Unknown: Error, CustomStringConvertible {
         let description: String
@@ -70,7 +72,8 @@ final class Transcript {
             }
         case "cluster": bench.bootstrap(Array(1...numbers[0]))
         case "given":
-            // given N term T log T T T: the first entry names the voters, the others are commands.
+            // Syntax: `given NODE term TERM log TERM...`. The first log entry names the voters, and
+            // the others are commands.
             let terms = numbers.dropFirst(2).map(UInt64.init)
             bench.give(numbers[0], term: UInt64(numbers[1]), terms: terms)
         case "start", "restart": bench.start(numbers[0])
@@ -185,8 +188,10 @@ final class Transcript {
         }
     }
 
-    /// Shows the time until a leader's next heartbeat, or the minimum until a follower campaigns
-    /// (the actual election timeout is random).
+    /// Shows the time until a leader's next heartbeat, or the least time until a follower may
+    /// campaign.
+    ///
+    /// A follower's actual election timeout is random.
     private func deadline(_ number: Int) -> [String] {
         guard let engine = bench.engines[number] else { return ["  \(number) down"] }
         if engine.role == .leader {
@@ -226,7 +231,8 @@ extension RaftMembers {
 }
 
 extension RaftEntry {
-    /// The term, then `-` for a leader's first entry, `m` for members, or the command.
+    /// The entry's term, followed by `-` for a leader's no-op, `m` for a membership change, or the
+    /// command's text.
     fileprivate var text: String {
         switch content {
         case .noop: "\(term)-"

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Raft
 
-/// Directed schedules as text: each command is followed by what it changed.
+/// Scripted schedules in text files, in which each command is followed by what it changed.
 ///
-/// `MAGPIE_REWRITE=1 swift test --filter Transcript` writes the files anew; review them as a diff.
+/// `MAGPIE_REWRITE=1 swift test --filter Transcript` regenerates the files; review them as a diff.
 @Suite struct TranscriptTests {
     static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .appendingPathComponent("Transcripts")

@@ -17,7 +17,7 @@ import Testing
         let testDescription: String
         var nodes = 3
         var older: Set<Int> = []
-        /// The findings' codes; failures end in "!".
+        /// The codes of the expected findings, with "!" after each one that is a failure.
         let codes: String
         var margin = 1
         var canStartWork = true

@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Every node reports the same problem, whichever node has it.
+/// When one node has a problem, every node reports it in the same way.
 @Suite struct NodeTroubleTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let testDescription: String

@@ -18,7 +18,7 @@ import Testing
         WallTime(milliseconds: Int64(seconds) * 1_000)
     }
 
-    /// Compares two values; cheaper to compile than an `#expect` for each pair.
+    /// Expects two values to be equal, which compiles faster than an `#expect` for each pair.
     private func same<Value: Equatable>(
         _ found: Value, _ wanted: Value, _ place: SourceLocation = #_sourceLocation
     ) {

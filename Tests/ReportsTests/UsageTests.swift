@@ -46,7 +46,8 @@ import Testing
         return row
     }
 
-    /// Scans at second 1,000; `between` may change the table after each step.
+    /// Runs a usage scan with the clock at 1,000 s, and calls `between` after each step so that it
+    /// can change the table.
     private func scan(
         _ rig: inout NodeRig, since: Int? = nil, until: Int? = nil, of submitters: Set<String> = [],
         between: (inout NodeRig) -> Void = { _ in }
@@ -76,7 +77,8 @@ import Testing
         task.restart = .always
         let id = submit(task, as: 1, to: &rig)
         rig.hear(row(.failed, 100, 110, cpu: 8), of: id)
-        // The first attempt's node was lost; the next was claimed at 230, and started much later.
+        // The first attempt's node was lost. The next attempt was claimed at 230 s, but started
+        // much later.
         rig.hear(row(.running, 200, nil, number: 2), of: id)
         var last = row(.running, 900, nil, number: 3)
         last.claimed = Self.time(230)
@@ -121,7 +123,8 @@ import Testing
         _ = submit(spec(of: "bob"), as: 2, to: &rig)
         var outputs = AttemptOutputs()
         outputs.failedMembers = MemberBitmap([2])
-        // One chunk on each of nine pages; the first fails, and the second needs two attempts.
+        // Put one chunk on each of nine result pages. The first chunk fails, and the second needs
+        // two attempts.
         for page in 0..<9 {
             let chunk = ChunkID(array: id, number: page * ResultPage.chunkCount)
             if page == 1 { rig.hear(.writeChunkAttempt(chunk, row(.lost, 50, 57))) }

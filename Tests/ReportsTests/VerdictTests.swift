@@ -33,12 +33,12 @@ import Testing
         var restart = RestartPolicy.onNodeLoss
         var onPartition = PartitionPolicy.rerun
         var state: TaskState
-        /// The reported wait, after the lock's automatic recovery has finished.
+        /// What the task is reported to wait for, once the lock has recovered automatically.
         var waitsFor: String?
         var testDescription: String { "\(restart) \(onPartition)" }
     }
 
-    /// No other node can take the task.
+    /// The task is constrained to the node that dies, so no other node can take it.
     @Test(
         .slow,
         arguments: [
@@ -79,7 +79,8 @@ import Testing
 
     @Test func `a node reports its own full disk, and its peers' memory pressure`() throws {
         var pair = try JoiningPair.working()
-        // Keep the task queued by lack of memory: a full disk would refuse the submission.
+        // Use lack of memory to keep the task queued, since a full disk would refuse the
+        // submission.
         var pressure = MachinePressure(memoryAvailableBytes: 0, isDiskFull: false)
         for index in 0...1 { pair.tell(index, .pressure(pressure)) }
         for index in 0...1 { pair.tell(index, .housekeeping) }

@@ -11,13 +11,14 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// For each kind of wait, all nodes give the same reason in the task, its status and its verdicts.
+/// Whatever a task waits for, all nodes give the same reason in the task's description, its status
+/// and its per-node verdicts.
 @Suite struct WaitTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var kind: WaitReason.Kind
         var reason: String
         var remedy: String?
-        /// The most seconds that may be left; `nil` if the time is unknown.
+        /// An upper bound on the reported seconds left to wait, or `nil` if no time is reported.
         var secondsLeft: Int?
         var state = TaskState.queued
         /// Makes task 1 wait, in a cluster of three nodes.
@@ -44,7 +45,8 @@ import Testing
         ) {
             cluster in
             _ = try cluster.launch(FileCluster.plain(on: 2), as: task)
-            // The node renews its lease for the last time when the others already suspect it.
+            // Let only lock messages through, so that the node keeps renewing its lease while
+            // gossip already suspects it.
             cluster.loses = { from, to, packet in
                 (from == 2 || to == 2) && !packet.hasPrefix("lock")
             }
@@ -203,7 +205,8 @@ import Testing
 }
 
 extension FileCluster {
-    /// Stops nodes, and lets leases expire while the others report their pressure as a daemon does.
+    /// Stops nodes and runs until their leases expire, with periodic housekeeping on the other
+    /// nodes as in a daemon.
     fileprivate func lose(_ indices: Int...) {
         for index in indices { stop(index) }
         for _ in 0..<10 {

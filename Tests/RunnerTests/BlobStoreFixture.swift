@@ -44,7 +44,7 @@ struct SampleTree {
     }
 }
 
-/// A blob store on a real disk, with a clock that tests set and the events that it has reported.
+/// A blob store on a real disk, with a settable clock and a record of the events it has reported.
 final class BlobStoreFixture: Sendable {
     private final class State: Sendable {
         let events = Mutex<[BlobStoreEvent]>([])

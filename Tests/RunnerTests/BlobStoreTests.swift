@@ -89,7 +89,7 @@ import TreeFixtures
         let other = try SampleTree()
         let fixture = try await BlobStoreFixture(in: folder.path)
         for sample in [one, sharing, other] { try await fixture.storeOutputs(sample) }
-        // Failing to read a blob that is not in a tree must not mark that tree as lost.
+        // Asking a tree for a blob that it does not contain must not mark the tree as lost.
         _ = try? await fixture.store.get(BlobDigest(of: [1]), of: other.digest)
 
         let path = "\(folder.path)/blobs/sha256/\(one.dataBlobs[0].hex)"
@@ -104,7 +104,8 @@ import TreeFixtures
         for case .damaged(let tree) in restarted.events { damaged[tree.digest] = tree }
         #expect(Set(damaged.keys) == [one.digest, sharing.digest])
         try await restarted.upload(one)
-        // A stale drop, requested before the first tree was repaired.
+        // This drop uses records from before the first tree was repaired, so that tree must survive
+        // it.
         restarted.store.drop(Array(damaged.values))
         #expect(await restarted.isWhole(one))
         #expect(
@@ -127,7 +128,7 @@ import TreeFixtures
         let alone = await blobFailure { try await fixture.upload(tooLarge) }
         #expect(alone?.code == .noSpace && alone?.description.contains("--files-max") == true)
 
-        // Exceeding the budget is normal: the core drops trees afterwards.
+        // The store accepts trees beyond its budget, because the core drops trees afterwards.
         let samples = try (1...3).map { _ in try SampleTree(sizeBytes: 900_000) }
         let first = try await fixture.upload(samples[0])
         try await fixture.upload(samples[1])

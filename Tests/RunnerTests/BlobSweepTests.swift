@@ -26,7 +26,8 @@ import TreeFixtures
         var records: [StoredTree] = []
         for sample in samples { records.append(try await fixture.storeOutputs(sample)) }
         let renewed = try await fixture.storeOutputs(samples[2])
-        // The first drop counts all references, and the second one uses the counts.
+        // Drop one at a time: the first drop builds the blobs' reference counts, and later drops
+        // reuse them.
         for record in records {
             store.drop([record])
             await fixture.settle()
@@ -72,7 +73,8 @@ import TreeFixtures
         fixture.advance(by: .seconds(3_000))
         #expect(await store.missing(stored.blobs.digests + staged.dataBlobs).isEmpty)
         store.drop([record])
-        // Such blobs do not count as used, or the core would drop more trees to make room.
+        // Blobs that are kept only for this hour do not count as used space. Otherwise the core
+        // would drop more trees to make room.
         #expect(await fixture.usedBytes() == 0)
 
         fixture.advance(by: .seconds(3_000))

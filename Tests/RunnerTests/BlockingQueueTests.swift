@@ -13,7 +13,8 @@ import Testing
         let queue = BlockingQueue(width: 2)
         let countKept = try await awaitUncancelable {
             var countKept = 0
-            // When the worker thread released the closure, one capture in a hundred leaked.
+            // Repeat often: when the worker thread was the one to release the closure, about one
+            // captured object in a hundred outlived the call.
             for _ in 0..<10_000 {
                 weak var held: Claim?
                 do {

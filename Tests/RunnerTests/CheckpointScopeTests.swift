@@ -53,7 +53,8 @@ struct CheckpointScopeTests {
         }
     }
 
-    /// An overlay cannot rename what has such a long path, so inputs with this file are copied.
+    /// A file name too long for an overlay mount to rename, which forces the runner to copy inputs
+    /// that contain it.
     private static let longName = String(repeating: "x", count: 240)
 
     private func inputs(_ script: String, isCopied: Bool, _ bench: RunnerBench) throws -> FileTree {
@@ -132,7 +133,8 @@ struct CheckpointScopeTests {
             defer { close(notices) }
             let input = (work.inputLayers.first ?? work.root) + "/data/old/c"
             try #require(inotify_add_watch(notices, input, UInt32(IN_OPEN)) >= 0)
-            // A rank treats every path that its filter sees as part of its checkpoint.
+            // The filter must see only changed paths, because a rank adds each one to its
+            // checkpoint.
             let tree = try first.tree { path, _ in
                 #expect("\(path)" != "untouched")
                 return .include

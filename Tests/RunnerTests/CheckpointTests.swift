@@ -7,7 +7,8 @@ import Testing
 
 @testable import Runner
 
-/// Checkpoint folders of real containers are stored whole or not at all, and are put back.
+/// A real container's checkpoint folder is stored whole or not at all, and is restored for the next
+/// attempt.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointTests {
     /// A checkpointed container whose script blocks at each `pause N` until the test resumes it.
@@ -17,7 +18,8 @@ struct CheckpointTests {
         let spec: TaskSpec
         let checkpoint: CheckpointSpec
 
-        /// An interval longer than any test, so that no open file is classified as a log.
+        /// A checkpoint interval longer than any test, so that no file stays open long enough to be
+        /// taken for a log.
         static let long = Duration.seconds(3_600)
 
         init(
@@ -110,7 +112,8 @@ struct CheckpointTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // An overlay cannot rename what has such a long path, so these inputs are copied.
+            // An overlay mount cannot rename such a long path, so this file forces the inputs to be
+            // copied.
             let long = "; touch \(String(repeating: "x", count: 240))"
             let inputs = try bench.upload(Self.project + (kind == "copied" ? long : ""))
             func job(_ script: String, from start: FileTree?) async throws -> Job {
@@ -246,7 +249,7 @@ struct CheckpointTests {
                 "truncate -s 9M ckpt/a; echo 1 >ckpt/b; pause 1; echo 2 | tee ckpt/a >ckpt/b; pause 2",
                 every: .seconds(20))
             try await job.reach(1)
-            // With all slots taken, reading a large file blocks partway.
+            // Take all slots for large jobs, so that reading a large file blocks partway.
             let limit = LargeJobLimit()
             let (taken, release) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
             for _ in 0..<LargeJobLimit.jobsMax {
@@ -299,7 +302,8 @@ struct CheckpointTests {
                 bench, "\(script); pause 1", from: start, inputs: try bench.upload("touch main"))
             try await job.reach(1)
             #expect(try await job.stop() == code)
-            // A dead program's files are closed and quiet, but may still be incomplete.
+            // A program that has died no longer writes to its files, but may have left them
+            // incomplete.
             async let periodic = job.store(.periodic, after: start)
             if let expected {
                 let tree = try await job.tree(code < 128 ? .exited : .killed, after: start)
@@ -336,7 +340,8 @@ struct CheckpointTests {
                 bench, "\(script); pause 1", every: .seconds(1),
                 inputs: try inputs.map { try bench.upload($0) })
             try await job.reach(1)
-            // On a loaded machine the program may be kept waiting for long enough to seem quiet.
+            // Retry if needed: on a loaded machine the program may stall long enough for the folder
+            // to seem quiet.
             var result = try await job.store(.periodic)
             if cause == .busy, result.cause != .busy {
                 try await eventually("the folder is busy") {

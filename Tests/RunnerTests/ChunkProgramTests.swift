@@ -13,7 +13,8 @@ import Testing
 
     init() throws { folder = try TemporaryFolder() }
 
-    /// Runs one member for each entry in the folder; returns the exit code and the raw output.
+    /// Runs one member for each entry, in the test's folder, and returns the exit code and the raw
+    /// output.
     private func run(
         _ command: [String], _ entries: [String], timeout: Duration? = nil,
         watching work: String? = nil
@@ -129,7 +130,8 @@ import Testing
             #expect(isTailExact && cut.missingSizes[0] > 0)
         }
         #expect(parse(tail, count: 3, isResumed: true).missingSizes == [0, 0, 0])
-        // The end of a log whose chunk was killed.
+        // Parse only the tail of a log that breaks off, as if the chunk was killed in its last
+        // member.
         let killed = parse(Array(bytes.dropLast(10_000).suffix(64 << 10)), count: 3)
         #expect(killed.log.ends == whole.log.ends.prefix(2) + [nil] && killed.log.running == 2)
     }

@@ -51,7 +51,7 @@ struct ChunkTests {
             var image = try await bench.inImage(base, #","Entrypoint":["echo"],"Cmd":["{}"]"#)
             image.command = []
             rows.append((image, echoed))
-            // The only file of this root is a static program, which prints its usage.
+            // Build a root file system whose only file is a static program, which prints its usage.
             let (root, program) = (bench.folder + "/root", try Programs.own("magpie-chunk"))
             try Files.makeDirectory(root, mode: 0o755)
             _ = try Programs.run("/bin/cp", [program, root + "/a"])
@@ -91,7 +91,7 @@ struct ChunkTests {
             _ = bench.runner.recover()
             let stored = try await bench.storeOutputs(id, nil)
             #expect(stored.failedMembers == MemberBitmap([1, 3]) && stored.log != nil)
-            // The packer fails on a segment that is a dangling symlink.
+            // Make storing the log fail, by adding a log segment that is a dangling symlink.
             symlink("nowhere", bench.paths(id).log + "/log.0")
             let unstored = try await bench.storeOutputs(id, nil)
             #expect(unstored.failedMembers == MemberBitmap([1, 3]) && unstored.isLogUnstored)

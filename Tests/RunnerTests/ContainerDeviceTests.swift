@@ -5,9 +5,10 @@ import Testing
 
 @testable import Runner
 
-/// Real containers with devices of major number 60, which has no driver.
+/// Tests with real containers and fake devices of major number 60, which has no driver.
 ///
-/// Opening one fails with "No such device" where the cgroup allows it, and "not permitted" elsewhere.
+/// Opening such a device fails with "No such device" if the cgroup allows it, and with "not
+/// permitted" if not.
 @Suite(
     .sharesCore, .serialized,
     .needsContainers, .enabled(if: RunnerBench.hasGroups, "mknod needs root"),
@@ -17,7 +18,8 @@ struct ContainerDeviceTests {
         Device(resource: "gpu", name: "nvidia.com/gpu=\(name)")
     }
 
-    /// A spec in the shape that nvidia-ctk writes; its hook fails where the real one would.
+    /// A script that creates fake devices and a CDI spec like those of nvidia-ctk, with a hook that
+    /// fails where the real one would.
     private static let script = #"""
         mkdir cdi; mknod -m 666 nvidiactl c 60 255; mknod -m 666 nvidia0 c 60 0
         mknod -m 660 nvidia1 c 60 1; echo driver >libcuda
@@ -61,7 +63,8 @@ struct ContainerDeviceTests {
         EOF
         """#
 
-    /// A spec in the shape that amd-ctk writes, from before a boot that gave the GPU other numbers.
+    /// A script that creates a CDI spec like those of amd-ctk, with device numbers that are out of
+    /// date, as after a reboot.
     private static let amdScript = #"""
         mkdir cdi; mknod -m 660 kfd c 60 9; mknod -m 660 render c 1 5; mknod -m 600 card c 60 2
         node() { echo "{path: /dev/$1, hostPath: $PWD/$1, type: c, major: $2, minor: $3, fileMode: $4, uid: 0, gid: $5}"; }
@@ -89,7 +92,7 @@ struct ContainerDeviceTests {
         }) { try await body($0, folder.path) }
     }
 
-    /// Creates a container with GPUs, and starts it if that has worked.
+    /// Creates a container with GPUs, and starts it if the creation succeeds.
     private func start(_ spec: TaskSpec, _ gpus: [String], on bench: RunnerBench) async throws
         -> ContainerID
     {
@@ -139,16 +142,18 @@ struct ContainerDeviceTests {
                 let output = String(decoding: await bench.log(id).flatMap(\.bytes), as: UTF8.self)
                 let words = output.split(whereSeparator: \.isWhitespace).joined(separator: " ")
                 #expect(words == expected, "\(end)")
-                // A task without an image has the host's driver, and so misses nothing.
+                // A task without an image sees the host's driver, so no note may report missing
+                // driver files.
                 let notes = bench.notes(of: id).joined()
                 #expect(!notes.contains("libcuda") && !notes.contains("update-ldcache"))
-                // `config.json` has the task's variables, so only its own hooks may read it.
+                // `config.json` holds the task's environment, so other users must not be able to
+                // read it.
                 let file = try #require(Files.status(bench.paths(id).bundle + "/config.json"))
                 #expect(file.st_uid == 0 && file.st_mode & 0o777 == 0o600)
                 let copies = Files.status(bench.paths(id).bundle + "/hooks")
                 #expect((copies?.st_mode ?? 0) & 0o077 == 0)
             }
-            // The resets ran before any container was removed.
+            // The GPU resets must have run already, although no container has been removed yet.
             #expect(Files.text(folder + "/resets") == "reset\nreset")
             // A broken driver is the node's fault, not the task's.
             try Files.write(
@@ -218,7 +223,8 @@ struct ContainerDeviceTests {
             #expect(try restart() == [Self.gpu("1")])
             #expect(try await isDeclined("1"))
             #expect(try await !isDeclined("0"))
-            // A process in the container's cgroup that survives the kill, as one does in a hung driver.
+            // Simulate a process that is stuck in the GPU driver: it stays in the container's
+            // cgroup after the kill.
             let survivor = try Invocation(helper: "/bin/sleep", ["300"]).start()
             defer { survivor.stop() }
             let hierarchy = Cgroups.root + (bench.cgroups.isUnified ? "" : "/pids")

@@ -12,7 +12,8 @@ import Testing
     static let removals: [ContainerCommand] = [.remove, .removeLayer, .removeLog]
     static let signals: [ContainerCommand] = [.signal(10), .stop(nil), .noteEnd(.handedBack)]
 
-    /// A state, the event histories that reach it, and the events it acts on besides removals.
+    /// A container state, the event sequences that reach it, and the events other than removal that
+    /// it acts on.
     struct Row: CustomTestStringConvertible {
         var testDescription: String
         var histories: [[Event]]
@@ -47,7 +48,8 @@ import Testing
             onMonitorDeath: .investigateMonitor(made, wasStarted: false)),
         Row(
             testDescription: "started",
-            // An exit file may be unreadable, so only `ended` leaves this state.
+            // The state stays "started" when an exit file appears, since the file may be
+            // unreadable. Only the `ended` event changes it.
             histories: [
                 started, started + [.exitFileAppeared], [.adopted(made, wasStarted: true)],
             ],

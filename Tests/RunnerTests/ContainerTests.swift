@@ -57,7 +57,7 @@ struct ContainerTests {
 
     @Test func `a directory serves as root file system, and nothing is made in it`() async throws {
         try await RunnerBench.run { bench in
-            // A static program is all that such a directory needs.
+            // A root file system needs nothing but one static program.
             let root = bench.folder + "/root"
             try Files.makeDirectory(root + "/bin", mode: 0o755)
             try FileManager.default.copyItem(
@@ -98,7 +98,8 @@ struct ContainerTests {
                 }
             }
             #expect(try await images.prune(keeping: [], limitBytes: 0).images == [image])
-            // Once the image is pruned, a new container fails and leaves no hold.
+            // Once the image is pruned, creating a container fails, and must not leave the image
+            // marked as in use.
             let late = bench.newID()
             guard case .vanished = try await bench.finish(late, spec("program")) else {
                 Issue.record("a container needs its image")
@@ -298,7 +299,7 @@ struct ContainerTests {
             let paths = bench.paths(orphan)
             let program = try #require(paths.program)
             bench.runner.shutdown()
-            // As after a removal that was cut short: everything but the bundle is there.
+            // Simulate an interrupted removal, which deleted only the bundle.
             let monitor = try #require(paths.monitor)
             Files.remove(paths.bundle)
             try bench.restart()
@@ -414,7 +415,8 @@ struct ContainerTests {
             _ = bench.runner.recover()
             _ = try await bench.finish(ids[ids.count - 1], TaskSpec(command: ["no-such-program"]))
             try await expectLogs(of: [neighbour] + ids.suffix(RetainedLogs.attemptsMax))
-            // The table may know of the last attempt alone.
+            // Remove only the last attempt's log, since the task table may know no other. The
+            // earlier attempts' logs must go with it.
             bench.runner.perform(ids[ids.count - 1], .removeLog)
             try await expectLogs(of: [neighbour])
         }

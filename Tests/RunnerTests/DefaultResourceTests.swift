@@ -218,7 +218,10 @@ struct DefaultResourceTests {
         }
     }
 
-    /// In MiB, of 1,000: task use, shared use, reserved now, reserved at start.
+    /// Each row has four sizes in MiB, on a node with 1,000 MiB.
+    ///
+    /// They are the task's use, the shared cgroup's use, the memory reserved now, and the memory
+    /// reserved when the task started.
     @Test(
         arguments: [
             ([900, 1_050, 0, 0], EndCause.outOfMemory), ([700, 710, 300, 300], .outOfMemory),

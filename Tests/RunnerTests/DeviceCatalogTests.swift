@@ -7,7 +7,8 @@ import Testing
 
 /// Which devices a node finds in CDI specs, and what it offers.
 @Suite struct DeviceCatalogTests {
-    /// A spec whose devices are `NAME=NODE,NODE…`; a node is a number, or a path below `/dev`.
+    /// A CDI spec whose devices are given as `NAME=NODE,NODE…`, where each device node is a number
+    /// or a path below `/dev`.
     private static func spec(_ kind: String, _ devices: String, shared: String = "") -> String {
         func edits(_ minors: Substring) -> String {
             let nodes = minors.split(separator: ",").map {
@@ -29,7 +30,7 @@ import Testing
         let specs: [String]
         var wanted: [String: UInt32] = [:]
         let offered: String
-        /// Resources without devices.
+        /// Resources that are only counted, and have no device behind them.
         var plain: [String: UInt32] = [:]
         var warning: String?
     }

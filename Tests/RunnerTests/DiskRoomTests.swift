@@ -35,7 +35,8 @@ import Testing
         #expect(DiskSpace(status).isFull == row.isFull)
     }
 
-    /// A rootless node keeps its exit files on the disk that its tasks can fill.
+    /// This can happen on a rootless node, which keeps its exit files on the disk that its tasks
+    /// can fill.
     @Test(.needsContainers)
     func `a task whose exit code finds no room on the disk has failed`() async throws {
         try await RunnerBench.onDisk(with: "size=24m") { disk in
@@ -50,7 +51,8 @@ import Testing
                 try Files.write([], to: "/proc/\(program)/root/dev/shm/go")
                 #expect(try await bench.end(of: hog) == .endUnwritten)
                 try await bench.leavesNothing(hog)
-                // Once there is space again, a dead monitor is reported as such.
+                // With free space again, a killed monitor must be reported as dead, and not as a
+                // full disk.
                 let other = bench.newID()
                 try await bench.start(other, TaskSpec(command: ["sleep", "1000"]))
                 kill(try #require(bench.paths(other).monitor), SIGKILL)
@@ -92,7 +94,8 @@ import Testing
                 #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 5)))
                 #expect(!Files.exists(bench.paths(id).endedMark))
                 #expect(await last()?.isEnd == true)
-                // After removal only the log remains, and it must still report its end.
+                // After the container's removal only its log remains, and reading the log must
+                // still report its end.
                 bench.runner.perform(id, .remove)
                 try await eventually("it is forgotten") {
                     bench.table.lifecycle(of: id).isForgotten

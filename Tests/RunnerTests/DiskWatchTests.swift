@@ -133,7 +133,8 @@ struct DiskWatchTests {
         } _: { bench in
             let id = bench.newID()
             _ = try await bench.finish(id, .uncapped("sh", "-c", "yes | head -c 4M"))
-            // Reset the wait for the first reader, in case the task took long.
+            // A new log is kept whole for a while for its first reader. Restart that period, in
+            // case the task took long.
             bench.rotator.withFollowers { $0.expect(in: id, at: .now, isAwaited: true) }
             bench.rotator.trimNow(id, toAtMost: .max)
             let bound = (5 << 20) + RunnerConfiguration.logAwaitedSizeBytesMax
@@ -148,7 +149,9 @@ struct DiskWatchTests {
         ContainerID(task: TaskID(Wide128(high: 1, low: $0)), token: .zero)
     }
 
-    /// Rows before and after, in MiB: the free space, then each of two tasks' use.
+    /// Each row has the disk's state before and after, and the index of the task to blame.
+    ///
+    /// A state is the free space and the disk use of two tasks, in MiB.
     @Test(
         arguments: [
             ([2_000, 0, 0], [1_200, 800, 0], nil), ([2_000, 0, 0], [1_000, 100, 900], 1),

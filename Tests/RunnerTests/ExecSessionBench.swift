@@ -103,11 +103,11 @@ extension RunnerBench {
             }
             place = Int(taken)
         } while place < bytes.count
-        // The end-of-file may not have been accepted with the last bytes.
+        // Send end-of-file again, in case it was not accepted with the last bytes.
         _ = await runner.execSession(id, key, .write([], at: UInt64(place), isEnd: true))
     }
 
-    /// The size of the terminal that a process has as its input.
+    /// The size of the terminal that is a process's standard input.
     func terminalSize(of process: pid_t) -> TerminalSize? {
         let descriptor = Glibc.open("/proc/\(process)/fd/0", O_RDONLY | O_NOCTTY | O_CLOEXEC)
         guard descriptor >= 0 else { return nil }

@@ -5,7 +5,8 @@ import Testing
 
 @testable import Runner
 
-/// What a session's client still gets when the container is removed before it has read everything.
+/// Tests which output an exec session's client still gets if the container is removed before the
+/// client has read everything.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30))) struct ExecSessionEndTests {
     @Test func `output and exit code outlive the container`() async throws {
         try await RunnerBench.run {
@@ -13,7 +14,7 @@ import Testing
         } _: { bench in
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
-            // The last bytes stay in the pipe until the client reads.
+            // Write more than the output buffer holds, so that the last bytes stay in the pipe.
             let count = ExecOutputBuffer.sizeBytesMax + 1_000
             let program = ExecProgram(command: ["sh", "-c", "head -c \(count) /dev/zero; exit 3"])
             let key = try await bench.open(id, .program(program))

@@ -58,7 +58,7 @@ struct ExecSessionTests {
     {
         let score = "/proc/self/oom_score_adj"
         let own = try #require(Files.text(score))
-        // Raise the score: lowering it needs a capability that not every root has.
+        // Raise the score, because lowering it needs a capability that even root may lack.
         Files.send("300".utf8, to: score)
         defer { Files.send(own.utf8, to: score) }
         try await RunnerBench.run { bench in
@@ -76,7 +76,8 @@ struct ExecSessionTests {
         var output = ""
         var errors = ""
         let end: ExecSessionEnd?
-        /// For failures: the code, and what the message must say.
+        /// If the program fails to start, the expected error code, and text that the message must
+        /// contain.
         var code: Int32 = 0
         var words = ""
         var testDescription: String { program.joined(separator: " ") }
@@ -235,7 +236,7 @@ struct ExecSessionTests {
             heard = try await bench.listen(id, key, from: heard.next) {
                 $0.contains("got hello") && $0.contains("44 88")
             }
-            // Ctrl-C and the end of input, as keys.
+            // Type Ctrl-D, which the terminal turns into the end of input.
             let keys: [UInt8] = [4]
             _ = await bench.runner.execSession(id, key, .write(keys, at: 6, isEnd: false))
             let result = try await bench.output(of: id, key, from: heard.next)
@@ -358,7 +359,8 @@ struct ExecSessionTests {
                 bench.part(ExecSessions.self).count == 1
                     && bench.processes(id).count == 2
             }
-            // The task's input is closed too, so that the task does not wait forever.
+            // The idle input session is closed too, so that the task gets end-of-file and does not
+            // wait forever.
             try await bench.wrote(id)
             #expect(Files.names(in: bench.execSessionsDirectory).isEmpty)
             // A client that returns with more input is refused.

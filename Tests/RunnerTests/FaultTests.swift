@@ -70,7 +70,7 @@ struct FaultTests {
             symlink("../../../../../../bin/sh", root + "/etc/up")
             symlink("/bin/sh", root + "/etc/down")
             symlink("/etc/self", root + "/etc/self")
-            // The links lead to /bin/sh of the root itself, which has none.
+            // The links must resolve inside the task's root, where /bin/sh does not exist.
             for name in ["up", "down", "self"] {
                 var spec = TaskSpec(command: ["/etc/\(name)"])
                 spec.rootfs = .directory(root)
@@ -153,8 +153,9 @@ struct FaultTests {
         }
     }
 
-    /// Runs `body` with an allowed directory `data`, and wraps `program` so that it replaces `data`
-    /// with a symlink to `/` when called with `word`.
+    /// Runs `body` with an allowed directory `data`, and with `program` wrapped to attack it.
+    ///
+    /// When called with `word`, the wrapper replaces `data` with a symlink to `/`.
     private func swapping(
         _ program: WritableKeyPath<RunnerConfiguration, String>, _ real: String, on word: String,
         _ body: (RunnerBench, String) async throws -> Void
@@ -223,7 +224,8 @@ struct FaultTests {
             try await bench.wrote(id, "once")
             bench.runner.perform(id, .create(TaskSpec(command: ["sh", "-c", "echo twice"])))
             bench.runner.perform(id, .start)
-            // Commands run in order, so the container must survive until this signal.
+            // Commands run in order, so a reaction to this signal shows that the container survived
+            // the second create and start.
             bench.runner.perform(id, .signal(SIGUSR1))
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 6)))
             #expect(await bench.log(id).map(\.text) == ["once\n"])
@@ -286,7 +288,8 @@ struct FaultTests {
                 let neighbour = bench.newID()
                 let script = "echo begun; until [ -e /tmp/go ]; do sleep 0.05; done; exit 5"
                 try await bench.start(neighbour, TaskSpec(command: ["sh", "-c", script]))
-                // The hog's root file system and log are on the same disk.
+                // Start a task that fills the disk, which holds both its root file system and its
+                // log.
                 let hog = bench.newID()
                 let fill = "head -c 100M /dev/zero > /home/x; echo $?; yes | head -c 1M; exit 7"
                 #expect(
@@ -377,7 +380,8 @@ struct FaultTests {
             #expect(!isMounted(disk, for: "\(monitor)"))
             #expect(isMounted(bench.paths(id).rootfs, for: "\(monitor)"))
             #expect(!isMounted(bench.paths(id).rootfs, for: "self"))
-            // A later mount would be writable, so only a writable volume shows it.
+            // A mount that the host adds later would be writable, so it may appear only in the
+            // writable volume, and not in the read-only one.
             try #require(mount("tmpfs", volume + "/later", "tmpfs", 0, "") == 0)
             #expect(isMounted("/mnt/later", for: "\(program)"))
             #expect(!isMounted("/v/later", for: "\(program)"))
@@ -400,7 +404,8 @@ struct FaultTests {
             let id = bench.newID()
             try await bench.start(id, spec)
             try await bench.wrote(id)
-            // The kernel's own counter includes the forks that it is about to refuse.
+            // Count the live processes here, since the cgroup's counter includes forks that the
+            // kernel is about to refuse.
             for _ in 0..<50 {
                 let living = Set(bench.processes(id)).filter(ContainerProcess.isRunning)
                 #expect((1...24).contains(living.count))
@@ -412,7 +417,9 @@ struct FaultTests {
         }
     }
 
-    /// No pipeline: its other end would keep allocating, and could get the shell killed too.
+    /// A command that allocates 200 MiB in a single process.
+    ///
+    /// In a pipeline, the other process would keep allocating, and could get the shell killed too.
     static let hog = "dd if=/dev/zero of=/dev/null bs=200M count=1"
 
     struct Hog: CustomTestStringConvertible, Sendable {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Runner
 
-/// The process IDs of an array's chunks begin far apart, however many there are.
+/// The chunks of an array get first process IDs that are far apart, however many chunks there are.
 @Suite struct FirstProcessIDTests {
     @Test(arguments: [2, 3, 100, 1_000, 5_000])
     func `chunks are at least half as far apart as they could be`(count: Int) {

@@ -116,7 +116,7 @@ struct GuardTests {
             bench.guards.killing.arming.sync {}
             kill(try #require(bench.guardProcess), signal)
             #expect(try await bench.end(of: id).isVanished)
-            // Another guard takes its place.
+            // A new guard replaces the killed one.
             bench.arm(for: .seconds(60))
             let next = bench.newID()
             #expect(
@@ -224,7 +224,8 @@ struct GuardTests {
             let guardian = try #require(bench.guardProcess)
             let runner = bench.runner
             runner.shutdown()
-            // As when a container ends or is created while the daemon is shutting down.
+            // Using the guard must fail now. That happens when a container ends or is created
+            // during shutdown.
             #expect(bench.guards.killing.current == nil)
             #expect(throws: RunnerError.self) {
                 try bench.guards.killing.open(isLeaseBound: false)
@@ -259,7 +260,7 @@ struct GuardTests {
             let sandbox = try #require(bench.paths(id).sandbox)
             bench.runner.perform(id, .start)
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 3)))
-            // The process may still be a zombie.
+            // Check only that the process is not running, since it may still exist as a zombie.
             #expect(!RunnerBench.isRunning(sandbox.process))
             #expect(bench.processes(id).isEmpty)
         }
@@ -320,7 +321,8 @@ struct GuardTests {
         }
     }
 
-    /// A runtime process that a killed daemon launched may run late.
+    /// A daemon may be killed after launching the runtime's `start`, which then runs only after the
+    /// next daemon has recovered.
     @Test func `an earlier daemon's pending start cannot start the container later`() async throws {
         try await RunnerBench.run { bench in
             let runner = bench.runner

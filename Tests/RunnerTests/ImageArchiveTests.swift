@@ -9,7 +9,7 @@ import Testing
 
 /// Unpacking of untrusted tar archives.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageArchiveTests {
-    /// Unpacks layers into a fresh directory; its path stays valid as long as the folder.
+    /// Unpacks layers into a new directory, which exists as long as the returned folder is held.
     private func unpack(
         _ layers: [[UInt8]], limits: ImageLimits = ImageLimits()
     ) throws -> (TemporaryFolder, String) {
@@ -143,7 +143,7 @@ import Testing
         defer { withExtendedLifetime(folder) {} }
         #expect(Files.text(root + "/file") == "2" && Files.text(root + "/tree") == "2")
         #expect(Files.names(in: root + "/usr/lib") == ["x", "y"])
-        // A hard link to itself keeps the old content.
+        // Replacing `twin` with a hard link to itself keeps its old content.
         #expect(Files.text(root + "/shared") == "2" && Files.text(root + "/twin") == "1")
     }
 
@@ -183,7 +183,8 @@ import Testing
             let (folder, root) = try unpack([
                 TarBuilder.archive {
                     $0.link("out", to: target)
-                    // Writes, links and removals through the link stay inside.
+                    // Writes, links and removals through the symlink must stay inside the unpacked
+                    // root.
                     $0.directory(String(outside.path.dropFirst()))
                     $0.file("out/victim", "evil")
                     $0.file("out/new", "evil")
@@ -264,7 +265,7 @@ import Testing
         }
         func archive(excess: Int) -> [UInt8] {
             TarBuilder.archive { builder in
-                // The count restarts for each archive member.
+                // The size limit applies to each archive member separately.
                 for name in ["a", "b"] {
                     builder.records(half(0))
                     builder.records(half(excess))

@@ -179,7 +179,7 @@ func imageName(_ text: String) throws -> ImageName {
     return name
 }
 
-/// The code of the error that an operation throws; `nil` when it throws none.
+/// The code of the error that an operation throws, or `nil` if it succeeds.
 func imageFailure(_ body: () async throws -> Void) async -> ImageError.Code? {
     do {
         try await body()

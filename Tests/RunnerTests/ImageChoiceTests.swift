@@ -6,7 +6,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// Which of several images in an index or an archive is taken.
+/// Tests which image is chosen when an index or an archive has several.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageChoiceTests {
     static func platform(_ variant: String, _ architecture: String = Platform.architecture)
         -> String

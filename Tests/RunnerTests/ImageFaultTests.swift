@@ -110,8 +110,8 @@ import Testing
         let error = try #require(
             await #expect(throws: ImageError.self) { try await store.unpack(image) })
         #expect(error.code == .noSpace)
-        // A child that another test spawns holds this process's open files until its exec, so the
-        // space of the removed file can come back a moment later.
+        // Retry, since the removed file's space may be freed late: a child that another test spawns
+        // holds this process's open files until it calls exec.
         try await eventually("the space is back") {
             guard Files.names(in: "\(store.directory)/work").isEmpty,
                 let space = DiskSpace(of: store.directory)
@@ -147,7 +147,8 @@ import Testing
                     Files.names(in: tools.path).count > count
                 }
             }
-            // Every thread for unpacking is taken now.
+            // All unpacking threads are busy now, but an image that is already unpacked must not
+            // wait for them.
             let root = try await awaitUncancelable { try await bench.store.unpack(ready) }
             #expect(bench.text(root, "word") == "here")
         }

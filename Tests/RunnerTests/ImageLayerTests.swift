@@ -17,7 +17,8 @@ import Testing
         return bench.text(try await bench.store.unpack(image), "word")
     }
 
-    /// Cuts: no padding, partial padding, no end blocks, a partial end block, one of two.
+    /// The lengths cut the archive before the file's padding, inside it, before the end blocks,
+    /// inside the first end block, and after it.
     @Test(arguments: [516, 700, 1_024, 1_200, 1_536])
     func `a layer may end anywhere after its last file's bytes`(length: Int) async throws {
         #expect(try await word([Array(Self.whole.prefix(length))]) == "here")
@@ -29,7 +30,7 @@ import Testing
 
     @Test func `headers are read as leniently as Go reads them`() async throws {
         var signed = TarBuilder.archive { $0.member("word", "0", content: [0x78], link: "é") }
-        // A number may have zeros before its digits, and the checksum may be of signed bytes.
+        // A number field may start with NUL bytes, and the checksum may be a sum of signed bytes.
         signed[124] = 0
         signed.replaceSubrange(148..<156, with: Array(repeating: 0x20, count: 8))
         let digits = Array(

@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// An image goes from one node's store to another's.
+/// Tests copying an image from one node's store to another's.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImagePeerTests {
     static let layer = TarBuilder.archive {
         $0.file("tool", String(repeating: "x", count: 100_000))
@@ -156,7 +156,7 @@ import Testing
         try Files.write(large, to: "\(store.directory)/blobs/sha256/\(blob.hex)")
         #expect(
             try await store.read(blob, offset: 0, count: .max).count == ImageStore.readSizeBytesMax)
-        // A peer's complaint makes the store verify the blob's hash.
+        // Verifying the blob, as the store does when a peer reports a bad copy, finds it corrupt.
         #expect(await imageFailure { try await store.verify(blob) } == .corrupt)
         #expect(try await store.missingBlobs(of: image).map(\.digest) == [blob])
     }

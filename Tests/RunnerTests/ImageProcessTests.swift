@@ -9,7 +9,7 @@ import Testing
         var command: [String] = []
         var wantedEntrypoint: [String]?
         var wantedCommand: [String] = []
-        /// `nil` when there is no process.
+        /// The expected command line, or `nil` if there is nothing to run.
         let expected: [String]?
     }
 

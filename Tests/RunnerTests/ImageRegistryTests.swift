@@ -113,7 +113,7 @@ struct ImageRegistryTests {
         let registry = try ScriptedRegistry(layout) { path, _ in
             path.contains("/signatures/") ? .json(signatures) : .usual
         }
-        // The registry's signature is one that skopeo refuses to copy into a layout.
+        // First confirm that a plain `skopeo copy` into a layout fails on this image's signature.
         let plain = "skopeo copy -q --src-tls-verify=false docker://\(registry.host)/tool oci:x:y"
         let refusal = #expect(throws: RunnerError.self) { try bench.shell(plain) }
         #expect(refusal?.description.contains("ignatures") == true)

@@ -6,9 +6,9 @@ import Model
 
 /// Operations that only tests need.
 extension ImageStore {
-    /// Names an image durably, moving the name from any other image.
+    /// Gives an image a name and saves that to disk, taking the name from any other image.
     ///
-    /// - Throws: `.notFound` for an image that is not here, `.tooLarge` when there are too many
+    /// - Throws: `.notFound` if the image is not in the store, `.tooLarge` if there are too many
     ///   names.
     func setName(_ name: ImageName, to image: ImageDigest) async throws(ImageError) {
         try await withCatalog { (catalog) throws(ImageError) in try catalog.setName(name, to: image)
@@ -29,7 +29,8 @@ extension ImageStore {
 extension ImageStore {
     /// The bytes of an image's manifest.
     ///
-    /// - Throws: `.notFound`, or `.corrupt` when it was damaged on disk and is removed now.
+    /// - Throws: `.notFound`, or `.corrupt` if the manifest was damaged on disk and has now been
+    ///   removed.
     func manifest(_ image: ImageDigest) async throws(ImageError) -> [UInt8] {
         try await perform(on: light) { [self] () throws(ImageError) in
             try blobs.images.verified(image, sizeBytesMax: limits.manifestSizeBytesMax)

@@ -9,7 +9,8 @@ import Testing
 /// What a task sees of the machine, looked at from inside real containers.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct IsolationTests {
-    /// Prints `name: value` lines about everything that a container should not have.
+    /// A script that prints a `name: value` line for each privilege that a container should not
+    /// have.
     static let look = """
         for name in CapInh CapPrm CapEff CapBnd CapAmb NoNewPrivs Seccomp; do
             echo $name: $(sed -n "s/^$name:[[:space:]]*//p" /proc/self/status)
@@ -53,7 +54,8 @@ struct IsolationTests {
         private static let (keyctl, bpf) = (250, 321)
     #endif
 
-    /// What a default task sees; podman's defaults give the same, plus keyrings.
+    /// The script's output for a default task, which matches podman's defaults except that podman
+    /// allows keyrings.
     ///
     /// Creating a user namespace is allowed: it grants nothing outside, and browser sandboxes need
     /// it.
@@ -85,7 +87,6 @@ struct IsolationTests {
     private func lines(_ spec: TaskSpec, _ bench: RunnerBench) async throws -> [String] {
         let text = try await bench.output(spec)
         print(text)
-        // Not every kernel has every file.
         return text.split(separator: "\n").map(String.init)
     }
 

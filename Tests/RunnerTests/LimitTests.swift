@@ -19,7 +19,7 @@ struct LimitTests {
             let group = bench.paths(id).group
             let cgroups = bench.cgroups
             #expect(cgroups.memoryLimit(of: group) == 48 << 20)
-            // The extra PID is for the program's parent.
+            // The limit has one extra PID for the program's parent process, which Magpie adds.
             #expect(cgroups.pidsLimit(of: group) == 17 + 1)
             #expect(cgroups.cpuLimit(of: group) == 250)
             if cgroups.countsSwap { #expect(cgroups.memoryAndSwapLimit(of: group) == 48 << 20) }
@@ -126,7 +126,7 @@ struct LimitTests {
             let paths = bench.paths(id)
             let project = try #require(UInt32(Files.text(paths.projectFile) ?? ""))
             bench.runner.shutdown()
-            // As after a restart of the machine, which keeps the layer and nothing else.
+            // Simulate a reboot, after which only the container's writable layer is left.
             Files.remove(paths.bundle)
             try bench.restart()
             #expect(bench.runner.recover().isEmpty)
@@ -149,7 +149,7 @@ struct LimitTests {
         }
     }
 
-    /// A directory on a file system with project quotas, such as a test machine may name.
+    /// A directory on a file system with project quotas, if the test machine provides one.
     private static var disks: String? {
         ProcessInfo.processInfo.environment["MAGPIE_TEST_QUOTA_DIR"]
     }

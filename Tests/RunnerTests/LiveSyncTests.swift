@@ -82,7 +82,8 @@ struct LiveSyncTests {
         }
     }
 
-    /// The marker for a tree that lacks the last changes to `model`.
+    /// The marker file by which a stored tree says that it lacks the last changes to the file
+    /// `model`.
     private static let mark = ".magpie/unfinished/model="
 
     @Test(arguments: [false, true])
@@ -90,7 +91,8 @@ struct LiveSyncTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // An overlay cannot rename what has such a long path, so these inputs are copied.
+            // An overlay mount cannot rename such a long path, so this file forces the inputs to be
+            // copied.
             let long = isCopied ? "; touch \(String(repeating: "x", count: 240))" : ""
             let inputs = try bench.upload("echo 0 | tee gone back; echo '*.png' >.gitignore" + long)
             let job = try await Job(
@@ -110,7 +112,8 @@ struct LiveSyncTests {
             try await job.reach(3)
             try bench.restart()
             _ = bench.runner.recover()
-            // The core passes no previous tree while the last one is still being copied.
+            // Pass no previous tree, as the core does while the last tree is still being copied to
+            // peers.
             let second = try await job.tree(after: nil)
             #expect(try job.files(second) == marks + ["db=1", "nb=2", "plot.png=1"])
             #expect(try await job.store(after: second) == .unchanged)
@@ -181,7 +184,8 @@ struct LiveSyncTests {
             let first = try await job.tree()
             try Files.write([], to: "\(bench.folder)/allowed/\(job.id)/go1")
             _ = try await bench.end(of: job.id)
-            // Write from the test, so that the write is close to the exit even on a slow machine.
+            // Write from the test and not the script, so that the file's mtime is close to the exit
+            // even on a slow machine.
             try Files.write(text: "half", to: bench.paths(job.id).work.root + "/model")
             #expect(
                 try job.files(await job.tree(.killed, after: first)) == [
@@ -227,7 +231,8 @@ struct LiveSyncTests {
     @Test func `a named folder that is never quiet stays whole, and is reported`() async throws {
         try await RunnerBench.run { bench in
             let start = try bench.upload("mkdir ckpt; echo 1 | tee ckpt/a >ckpt/b")
-            // A file that is constantly reopened is never classified as a log.
+            // Keep replacing the open file, so that it is always being written but is never taken
+            // for a log.
             let script = """
                 exec 3>ckpt/b; echo 2 | tee nb ckpt/a; touch /gate/at1
                 while :; do exec 4>ckpt/next; mv ckpt/next ckpt/b; exec 3>&4; sleep 0.05; done

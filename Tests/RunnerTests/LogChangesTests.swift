@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-/// A reader's wait for a log that never changes.
+/// Tests that a reader stops waiting for a log that never changes.
 ///
 /// These tests fail by reaching their time limit.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogChangesTests {

@@ -13,7 +13,7 @@ import Testing
             token: FencingToken(generation: 1, index: UInt64(attempt)))
     }
 
-    /// An excerpt with a line for each ten bytes of the log.
+    /// A log excerpt from offset `begin` to `end`, with one line for every ten bytes.
     private func chunk(
         _ begin: UInt64, _ end: UInt64, size: Int = 4, isEnd: Bool = false
     ) -> LogChunk {

@@ -18,7 +18,7 @@ import Testing
         var followers = LogFollowers()
         #expect(followers.place(in: id, at: start) == nil)
         followers.read(chunk(0, 2), of: id, from: .at(place(0)), at: start)
-        // The position does not advance yet, since the reply may have been lost.
+        // The reader's saved position does not advance yet, since the reply may have been lost.
         #expect(followers.place(in: id, at: start) == place(0))
         followers.read(chunk(0, 2), of: id, from: .at(place(0)), at: start)
         followers.read(chunk(2, 3), of: id, from: .at(place(2)), at: start)
@@ -33,7 +33,8 @@ import Testing
         followers.expect(in: id, at: start)
         #expect(followers.expire(at: start) == [])
         followers.note(id, isLarge: true)
-        // A large log is revisited even without readers: that is when it must be trimmed.
+        // A large log is checked again even when it has no readers, since that is when it must be
+        // trimmed.
         let end = start + LogFollowers.delayMax
         #expect(followers.expire(at: end) == [id])
         #expect(followers.expire(at: end) == [id])

@@ -6,10 +6,10 @@ import Testing
 
 @testable import Runner
 
-/// A log that is too long keeps its beginning.
+/// When a log is trimmed for being too long, its beginning is kept.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct LogHeadTests {
-    /// Every record has this size, and its number as its text.
+    /// The size of every record in these tests, whose text is the record's number.
     private static let recordSizeBytes = 1_024
 
     private func write(_ numbers: Range<Int>, to path: String, tag: String = "F") throws {
@@ -37,7 +37,9 @@ struct LogHeadTests {
         }
     }
 
-    /// Each row has the number of records in each segment; the log is trimmed after each.
+    /// Each row lists how many records each segment has.
+    ///
+    /// The log is trimmed after each segment is written.
     @Test(
         arguments: [
             [900], [900, 10], [70, 70, 70, 70], [70, 70, 70, 70, 70, 70, 70], [70, 900],
@@ -76,7 +78,8 @@ struct LogHeadTests {
                 let head = (0..<15).map { "\($0)" } + (tag == "P" ? ["", note] : [note])
                 #expect(all == head + ["gap"] + end)
                 #expect(end.count > 150)
-                // Readers whose position was trimmed away, after the truncation note or inside it.
+                // Read from positions that were trimmed away: one after the truncation note, and
+                // one inside it.
                 let overtaken = LogCursor(segment: 0, offset: 20 << 10)
                 #expect(try await words(from: .at(overtaken), read) == ["gap"] + end)
                 let inNote = await read(.at(LogCursor(segment: 0, offset: (15 << 10) + 200)))

@@ -71,7 +71,7 @@ import Testing
             try write(line("1"), to: folder + "/log")
             let first = reader.read(from: .at(.beginning))
             try FileManager.default.moveItem(atPath: folder + "/log", toPath: folder + "/log.0")
-            // Renamed, but the monitor has not opened the next file yet.
+            // The log file has been rotated, but the monitor has not opened the next one yet.
             let between = reader.read(from: .at(first.next))
             #expect(between.entries.isEmpty)
             #expect(!between.isEnd)

@@ -4,7 +4,10 @@ import Testing
 
 /// How a node derives peak memory from cgroup v2 counters.
 @Suite struct MemoryPeakTests {
-    /// Each reading has anonymous memory, shared memory and cache, and then perhaps the kernel's peak.
+    /// Each row has a series of readings and the expected peak.
+    ///
+    /// A reading is anonymous memory, shared memory, cache and, optionally, the kernel's
+    /// `memory.peak`.
     @Test(
         arguments: [
             // Without `memory.peak`, as in Linux 5.15.
@@ -12,10 +15,11 @@ import Testing
             ([[1, 0, 0, 1], [1, 0, 200, 201]], 1),
             // A spike between two readings.
             ([[1, 0, 200, 201], [1, 0, 200, 290]], 90),
-            // Cache that was dropped, before and after the kernel's peak was seen.
+            // Cache is dropped, after the kernel's peak was read (this row) or before (the next
+            // row).
             ([[1, 0, 200, 201], [1, 0, 0, 201], [1, 0, 0, 201]], 1),
             ([[1, 0, 190, 191], [1, 0, 0, 201]], 11),
-            // At the limit, where the kernel's peak stands still.
+            // The task is at its memory limit, so the kernel's peak cannot rise any more.
             ([[10, 0, 90, 100], [70, 0, 30, 100]], 70),
         ] as [([[UInt64]], UInt64)])
     func `the peak is without cache`(readings: [[UInt64]], bytes: UInt64) {

@@ -149,7 +149,8 @@ struct PauseTests {
         }
     }
 
-    /// As with a hung NFS mount, the kernel never reports the cgroup as frozen.
+    /// The program blocks on a frozen file system, as on a hung NFS mount, so the kernel never
+    /// reports its cgroup as frozen.
     @Test(.needs("mkfs.ext4", "fsfreeze"))
     func `a program that hangs on its disk is paused, and not killed`() async throws {
         try await RunnerBench.run { bench in

@@ -28,7 +28,7 @@ struct ProcessTests {
             var spec = TaskSpec(
                 command: ["sh", "-c", "echo $(id -u) $(id -g) $(id -G) $HOME; echo > /dev/stderr"])
             spec.options.user = row.user
-            // The names are those of the task's own root file system.
+            // User and group names are looked up in the task's own root file system.
             spec.rootfs = .directory(try bench.hostLikeRoot())
             spec.volumes = [VolumeMount(source: "/usr", target: "/usr", isReadOnly: true)]
             let id = bench.newID()
@@ -78,7 +78,8 @@ struct ProcessTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // An orphan's parent is the first process, which is not the program.
+            // An orphan must be adopted and reaped by PID 1, which is `magpie-init` and not the
+            // task's program.
             let script = """
                 cat /proc/1/comm; test $$ -ne 1 || exit 9
                 sh -c 'sleep 1000 & echo $! > /tmp/orphan' ; pid=$(cat /tmp/orphan)
@@ -159,7 +160,7 @@ extension RunnerBench {
         return log.filter { $0.stream == .stdout }.map(\.text).joined()
     }
 
-    /// Why a task could not be made or started.
+    /// Runs a task that must fail to be created or started, and returns the failure.
     func failure(_ spec: TaskSpec) async throws -> ContainerFailure {
         let end = try await finish(newID(), spec)
         guard case .failed(let failure) = end else {
@@ -168,7 +169,9 @@ extension RunnerBench {
         return failure
     }
 
-    /// A root file system of its own, with users that the host does not have; `/usr` is mounted.
+    /// Creates a root file system with users that the host does not have.
+    ///
+    /// It has no programs, so a task must mount the host's `/usr`.
     func hostLikeRoot() throws -> String {
         let root = folder + "/root"
         for directory in ["etc", "usr", "tmp", "home/fox"] {

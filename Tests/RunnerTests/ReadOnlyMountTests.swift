@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// A runtime that leaves read-only mounts writable runs nothing.
+/// No task may run under a container runtime that leaves read-only mounts writable.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ReadOnlyMountTests {
     /// A runtime that reports a version and, like crun before 1.4, ignores `rro`.
     private func careless(_ version: String, in folder: TemporaryFolder) throws -> String {
@@ -81,7 +81,8 @@ import Testing
         }
     }
 
-    /// Each row is one more mount: its parent's ID, its path, its options and its type.
+    /// Each row has an extra `mountinfo` line (parent ID, path, options and type), and the path
+    /// that must be reported as wrongly writable.
     @Test(
         arguments: [
             ("1 0:0 / /dev rw - tmpfs", nil),

@@ -5,7 +5,9 @@ import TestSupport
 @testable import Runner
 @testable import Stores
 
-/// Debian's registry server on loopback, with TLS, a password and a free port; stopped by PID.
+/// Debian's registry server on a free loopback port, with TLS and a password.
+///
+/// The server is stopped by its process ID.
 final class RegistryBench: @unchecked Sendable {
     let folder: TemporaryFolder
     let host: String

@@ -6,7 +6,8 @@ import Testing
 
 @testable import Runner
 
-/// A user's task on the host network: root inside, and that user to the node.
+/// A user's task on the host network runs as root inside its container, but as that user on the
+/// node.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct RootMappingTests {
     private static let account = UnixAccount(user: 300_000_001, group: 300_000_002)
@@ -97,7 +98,7 @@ struct RootMappingTests {
     @Test func `a node that cannot map IDs runs it as the user, and says so`() async throws {
         try await RunnerBench.run {
             Self.allow(&$0)
-            // No kernel maps the IDs of this file system.
+            // Use /proc as the root file system, since no kernel supports ID-mapped mounts of it.
             $0.rootfs = "/proc"
         } _: { bench in
             let (id, spec) = (bench.newID(), Self.spec("true"))

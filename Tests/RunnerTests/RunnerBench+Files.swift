@@ -18,7 +18,8 @@ extension RunnerBench {
         return try upload(script, in: "\(folder)/upload")
     }
 
-    /// Stores a folder, which stays, after a shell script has changed it.
+    /// Runs a shell script in the `source` folder and stores the result as a tree, keeping the
+    /// folder.
     func upload(_ script: String, in source: String) throws -> FileTree {
         try Files.makeDirectory(source)
         let result = try Programs.run("/bin/sh", ["-ec", "cd '\(source)'; umask 022\n\(script)"])
@@ -29,7 +30,8 @@ extension RunnerBench {
         return tree
     }
 
-    /// An image that borrows the host's `/usr`, with a program in its working directory.
+    /// Changes a spec to run in a small image that uses the host's `/usr`, and has a program in its
+    /// working directory.
     func inImage(_ spec: TaskSpec, _ settings: String) async throws -> TaskSpec {
         let files = try ImageBench()
         try files.shell(

@@ -1,7 +1,7 @@
 @testable import Runner
 
 extension RunnerBench {
-    /// The runner's field of this type; its fields are private.
+    /// Finds the runner's field of this type by reflection, since its fields are private.
     func part<Part>(_ type: Part.Type) -> Part {
         for case let part as Part in Mirror(reflecting: runner).children.map(\.value) {
             return part

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// A runner on a folder of its own, removed without a trace when the test ends.
+/// A runner in its own folder, which is cleaned up completely when the test ends.
 final class RunnerBench: @unchecked Sendable {
     let folder: String
     private(set) var runner: ContainerRunner
@@ -106,7 +106,7 @@ final class RunnerBench: @unchecked Sendable {
 
     /// A container's processes, except its namespace's init.
     func processes(_ id: ContainerID) -> [pid_t] {
-        // The program's parent does not belong to the task.
+        // Leave out the program's parent process, which is Magpie's and not the task's.
         let parent = paths(id).parent
         return runtime.processes.all(of: paths(id)).filter { $0 != parent }
     }

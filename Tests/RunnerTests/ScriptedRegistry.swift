@@ -28,7 +28,8 @@ final class ScriptedRegistry: Sendable {
 
     static let isPossible = Programs.locate("skopeo") != nil
 
-    /// Every tag of the repository is the layout's only manifest, or else its `index.json`.
+    /// Starts a registry in which every tag resolves to the layout's manifest, or to its
+    /// `index.json` if it has several.
     init(
         _ layout: String, as repository: String = "tool",
         script: @escaping @Sendable (String, Int) -> Answer = { _, _ in .usual }
@@ -77,7 +78,7 @@ final class ScriptedRegistry: Sendable {
         var buffer = [UInt8](repeating: 0, count: 16 << 10)
         let count = read(connection, &buffer, buffer.count)
         let words = String(decoding: buffer[..<max(count, 0)], as: UTF8.self).split(separator: " ")
-        // Anything but a GET is a TLS handshake.
+        // A request that is not a GET is the client trying TLS first, so refuse it.
         guard words.count > 1, words[0] == "GET" else { return send(400, [], to: connection) }
         let path = String(words[1])
         let earlier = heard.withLock { paths in

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Runner
 
-/// The filter of system calls, compiled once for many tasks.
+/// Tests the seccomp filter, which is compiled once and shared by many tasks.
 @Suite struct SeccompFilterTests {
     typealias Rule = OCIConfiguration.SystemCallRule
     typealias Condition = OCIConfiguration.ArgumentCondition

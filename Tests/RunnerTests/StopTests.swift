@@ -50,7 +50,7 @@ struct StopTests {
         try await RunnerBench.run { bench in
             let ids = [bench.newID(), bench.newID(), bench.newID()]
             for id in ids { try await bench.start(id, TaskSpec(command: ["sleep", "1000"])) }
-            // Make recording the cause fail for one container; that must not block its end.
+            // Make writing one container's end cause fail. The container must still end.
             try Files.makeDirectory(bench.paths(ids[1]).endCauseFile + ".new")
             for id in ids[..<2] {
                 bench.runner.perform(id, .noteEnd(.handedBack))
@@ -105,9 +105,10 @@ struct StopTests {
         }
     }
 
-    /// A namespace's init kills the other processes as it dies, which may be slow.
+    /// When a PID namespace's init dies, it may take long to kill the other processes.
     ///
-    /// The test freezes init itself, since only cgroup v1 keeps a killed process frozen.
+    /// The test simulates that by freezing init. It needs cgroup v1, since only v1 keeps a killed
+    /// process frozen.
     @Test(
         .enabled(if: RunnerBench.hasGroups, "an ordinary user has no control groups"),
         .enabled(if: !Cgroups().isUnified, "the freezer of control groups v1 is needed"))
@@ -166,7 +167,8 @@ struct StopTests {
 }
 
 extension RunnerBench {
-    /// A frozen task that leaves a file when SIGTERM reaches it, and the path of that file.
+    /// Starts and freezes a task that creates a file on SIGTERM, and returns its ID and that file's
+    /// path.
     func startFrozen() async throws -> (ContainerID, woke: String) {
         let allowed = folder + "/allowed"
         try Files.makeDirectory(allowed)
@@ -185,7 +187,8 @@ extension RunnerBench {
         return (id, allowed + "/woke")
     }
 
-    /// Waits until a task's output contains `text`, or is not empty if `text` is.
+    /// Waits until a task's output contains `text`, or until there is any output if `text` is
+    /// empty.
     func wrote(_ id: ContainerID, _ text: String = "") async throws {
         try await eventually("\(id) has written: \(text)") {
             let chunk = await runner.readLog(

@@ -72,7 +72,7 @@ struct TaskFilesTests {
             symlink(outside, root + "/etc")
             try Files.makeDirectory(root + outside, mode: 0o755)
             symlink("../run/stub-resolv.conf", root + outside + "/resolv.conf")
-            // A runtime that reads it would wait for ever.
+            // Make /etc/passwd a FIFO, which would block the runtime forever if it read the file.
             mkfifo(root + outside + "/passwd", 0o644)
             var spec = inImage(root, "cat /etc/resolv.conf; whoami")
             spec.options.network = .host

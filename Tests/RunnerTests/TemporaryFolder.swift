@@ -3,7 +3,7 @@ import Glibc
 @testable import Runner
 @testable import Stores
 
-/// A directory that is gone when nobody holds it any more.
+/// A temporary directory that is deleted when the last reference to it is released.
 final class TemporaryFolder: Sendable {
     let path: String
 

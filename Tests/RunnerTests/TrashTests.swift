@@ -8,7 +8,8 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// A starting daemon cannot renew its lease, so it must not wait for large trees to be removed.
+/// A daemon cannot renew its lease until it has started, so startup must not wait for large
+/// directories to be deleted.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TrashTests {
     @Test(.needsContainers)
     func `layers without a bundle are out of the way at once, and removed later`()
@@ -66,9 +67,10 @@ import Testing
 }
 
 extension BlockingQueue {
-    /// Runs `body` while this queue, of width 1, is blocked.
+    /// Runs `body` while this serial queue is blocked.
     ///
-    /// A body that waits for the queue would deadlock, so the hold expires and the test fails.
+    /// If `body` waits for the queue, the block times out and the test fails instead of
+    /// deadlocking.
     func whileHeld(_ body: () throws -> Void) rethrows {
         let gate = DispatchSemaphore(value: 0)
         let hasExpired = Atomic(false)

@@ -6,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-/// Whether a task or its node is to blame for a container that was not made.
+/// Tests whether the task or its node is blamed when a container cannot be created.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct TrialTests {
     @Test func `a failed creation is the task's fault if a trial container works`() async throws {
@@ -21,7 +21,8 @@ struct TrialTests {
             }
             #expect(failure.code == 125)
             try await bench.leavesNothing(id)
-            // The trial container must leave nothing behind either.
+            // The test container that the runner created to assign the blame must leave nothing
+            // behind either.
             let places = ["bundles", "exits", "runtime"].map {
                 "\(bench.runner.configuration.runDirectory)/\($0)"
             }
@@ -33,7 +34,8 @@ struct TrialTests {
         }
     }
 
-    /// For example, the disk hung and has since recovered.
+    /// A timeout does not show that the task is at fault: the disk may have hung and since
+    /// recovered.
     @Test func `a container that is not made in time has not failed`() async throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-slow-\(UUID().uuidString)"

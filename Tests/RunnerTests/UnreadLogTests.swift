@@ -5,7 +5,9 @@ import Testing
 
 @testable import Runner
 
-/// A log keeps what its reader has yet to read; needs root, and says so where it is skipped.
+/// A log is not trimmed past what its reader has read.
+///
+/// These tests need root, and are reported as skipped without it.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct UnreadLogTests {
     /// The limit on unread output that a log retains in these tests.
@@ -42,7 +44,7 @@ struct UnreadLogTests {
         } _: { bench in
             let id = try await floodReader(bench)
             let log = bench.paths(id).log
-            // Files take whole blocks.
+            // Allow some slack, since files occupy whole disk blocks.
             let bound = Self.unreadSizeBytesMax + (256 << 10)
             try await eventually("the log is within its bound") {
                 RunnerBench.diskUse(of: log) <= bound

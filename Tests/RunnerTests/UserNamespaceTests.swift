@@ -6,7 +6,8 @@ import Testing
 
 @testable import Runner
 
-/// Private user namespaces: who a container's root is outside, and what it can do inside.
+/// Tests private user namespaces: which host user a container's root maps to, and what it can do
+/// inside.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct UserNamespaceTests {
     private static func spec(_ command: String...) -> TaskSpec {
@@ -92,7 +93,8 @@ struct UserNamespaceTests {
                     00000000800405fb
 
                     """), "\(text)")
-            // Files are stored with the task's own IDs, so a later ID range does not matter.
+            // Files are stored on disk with the container's unmapped IDs, so they stay valid if it
+            // later gets another ID range.
             var status = stat()
             #expect(stat("\(bench.paths(id).layer)/upper/srv/x", &status) == 0)
             #expect(status.st_uid == 33 && status.st_gid == 33)

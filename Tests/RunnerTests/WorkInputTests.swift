@@ -128,7 +128,8 @@ struct WorkInputTests {
                 "grep -r . | sort; echo n >out/new", inputs: try bench.upload("echo 0 | tee a >own")
             )
             if RootlessUser.current?.hasOtherUsers != false { spec.options.user = "77:88" }
-            // The container has `sh`, so without the imports the task would run without files.
+            // A task normally gets no files if the container already has its uploaded program, here
+            // `sh`. A task with imports must get them anyway.
             spec.files?.fallbackProgram = "sh"
             let parent = bench.newID().task
             spec.files?.imports = [
@@ -176,7 +177,7 @@ struct WorkInputTests {
             queue.suspend()
             bench.runner.perform(id, .create(spec))
             bench.runner.perform(id, .kill)
-            // A creation that hangs does not hold up the answer.
+            // Storing the outputs must return even though the container's creation hangs.
             let outputs = try? await bench.storeOutputs(id, spec.files)
             queue.resume()
             #expect(outputs?.isEmpty == true)

@@ -7,7 +7,8 @@ import Testing
 
 @testable import Runner
 
-/// A launcher's workers get the stop signal and their grace period, and their deaths are noticed.
+/// The worker processes of a launcher such as torchrun get the stop signal and their grace period,
+/// and the runner notices when they die.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WorkerTests {
     private typealias Job = CheckpointTests.Job
@@ -35,10 +36,11 @@ struct WorkerTests {
         + (Files.exists("/usr/bin/mpirun.openmpi")
             ? ["mpirun.openmpi --allow-run-as-root --oversubscribe --mca plm isolated -np 2"] : [])
 
-    /// A save that takes longer than mpirun waits before it kills a worker.
+    /// A script that saves a checkpoint more slowly than mpirun waits before it kills a worker.
     private static let slowSave = "echo half >ckpt/step; sleep 3; echo saved; echo 2 >ckpt/step"
 
-    /// Starts two workers, which run their scripts and then wait; returns when they are known.
+    /// Starts two workers that run their scripts and then wait, and returns once the runner has
+    /// found them.
     private func start(
         _ bench: RunnerBench, _ command: String, first: String,
         second: String = "trap 'exit 0' TERM"
@@ -127,7 +129,8 @@ struct WorkerTests {
             bench.runner.perform(job.id, .stop(nil))
             try await job.reach(2)
             let process = "/proc/\(try #require(bench.paths(job.id).program))"
-            // Signals also stop a traced process, so check for exit_group (x86-64, ARM).
+            // A traced process also stops for signals, so check that it is stopped in exit_group
+            // (231 on x86-64, 94 on ARM).
             try await eventually("the script is held at its exit") {
                 let call = Files.text("\(process)/syscall") ?? ""
                 return ["231 ", "94 "].contains(where: call.hasPrefix)
@@ -214,7 +217,8 @@ struct WorkerTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            // Sleep, since an mtime can lag by one tick and must be later than the restart.
+            // The save's mtime must be later than the restart. Sleep first, since an mtime can lag
+            // by one clock tick.
             let save = "pause 2; sleep 0.05; echo 2 >ckpt/step; pause 3"
             let job = try await start(
                 bench, "touch linger; RESTARTS=1 exec python3 torchrun sh worker",

@@ -17,7 +17,8 @@ import Testing
 @Suite struct AbsenceTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 31))
 
-    /// A rack of ten machines with forty such tasks each must not keep the lock busy.
+    /// If ten absent machines hold forty tasks each, the requests for those tasks must not keep the
+    /// lock busy.
     @Test(arguments: [10, 100, 1_000])
     func `all nodes together ask for a task less than once a second`(nodeCount: Int) {
         let perSecond = (0..<nodeCount).reduce(0.0) {
@@ -61,7 +62,7 @@ import Testing
         }
         #expect(backoff() > .zero)
         pair.tell(0, .request(RequestID(51), .forget(holder)))
-        // No backoff remains, whatever this node's rank for the task.
+        // Once the holder is forgotten there is no backoff, whatever this node's rank for the task.
         #expect(backoff() == .zero)
         pair.run(for: .seconds(15))
         let status = try #require(pair.nodes[0].task(AbsenceTests.task))
@@ -71,7 +72,8 @@ import Testing
     @Test func `a dead node is not shown as the lock's leader`() throws {
         var pair = try JoiningPair.working { $1.profile = .local }
         let bootstrapNode = pair.nodes[0].id
-        /// The bootstrap node's status on the second node, after a peer has named it as leader.
+        /// The bootstrap node's status as the second node shows it, after a peer has named the
+        /// bootstrap node as leader.
         func shown(in pair: JoiningPair) throws -> NodeStatus {
             var node = pair.nodes[1]
             node.lock.tracker.assumeLeader(bootstrapNode)

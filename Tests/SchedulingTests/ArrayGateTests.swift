@@ -48,7 +48,8 @@ import Testing
         #expect((rig.createdChunks == [0, 1]) == (mutation == nil))
     }
 
-    /// The node lacks memory until it restarts, with its table from before the cancel.
+    /// Lack of memory keeps the node from starting the array; then the array is canceled, and the
+    /// node restarts with its table from before the cancel.
     @Test(arguments: [
         (nil, false), (nil, true), (NodeMutation.endsArrayOnFlag, false),
         (.takesCollectedAsComplete, true),
@@ -153,7 +154,7 @@ import Testing
     func `a free slot is refilled without a steal delay`(parallel: Int) throws {
         let spec = Self.array(40, parallel: parallel, isLarge: true)
         var rig = try start(spec, policy: .proportional())
-        // A second task makes the node non-idle, so that it has a steal delay.
+        // Run a second task, since an idle node would have no steal delay anyway.
         var small = TaskSpec(command: ["sleep"])
         small.resources = .zero
         try #require(rig.submit(small, id: FileCluster.task(2)) != nil)
@@ -193,14 +194,15 @@ import Testing
 }
 
 extension NodeRig {
-    /// The numbers of the chunks whose containers were asked for, in that order.
+    /// The numbers of the chunks for which the node requested a container, in request order.
     fileprivate var createdChunks: [Int] {
         commands.compactMap {
             if case .create(let spec, _) = $0.command { spec.chunk?.number } else { nil }
         }
     }
 
-    /// Runs a chunk of the first array to its end, if its container was asked for; no time passes.
+    /// Completes a chunk of the first array without advancing time, if the node has requested its
+    /// container.
     fileprivate mutating func finish(chunk number: Int) {
         let task = PartNames(array: FileCluster.task(1)).id(ofChunk: number)
         guard let id = creates(of: task).last else { return }

@@ -32,7 +32,7 @@ import Testing
             let kind = TaskOutcome.Kind.allCases.randomElement(using: &random) ?? .complete
             var outputs = AttemptOutputs()
             if kind == .failed { outputs.failedMembers = MemberBitmap([positions.count - 1]) }
-            // The summary may come before the row.
+            // The array's summary may report the chunk's end before the chunk's own row arrives.
             if Bool.random(using: &random) {
                 progress.close(number..<number + 1, as: ChunkEnd(kind))
             }

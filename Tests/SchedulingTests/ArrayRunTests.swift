@@ -17,7 +17,7 @@ import Testing
 @Suite struct ArrayRunTests {
     private let id = FileCluster.task(1)
 
-    /// Ends the programs of a cluster's chunks, and keeps count of them.
+    /// Ends the programs of a cluster's running chunks, and counts them.
     private final class Programs {
         let cluster: FileCluster
         private var ended: Set<ContainerID> = []
@@ -31,7 +31,8 @@ import Testing
             cluster.starts.filter { !ended.contains($0.id) && cluster[$0.node].core != nil }
         }
 
-        /// Ends the running chunks and advances time; `failed` gives their failed members.
+        /// Ends the running chunks and advances time, with `failed` giving each chunk's failed
+        /// members.
         func finishRunning(failed: (Int) -> [Int] = { _ in [] }) throws {
             let running = running
             runningCountMax = max(runningCountMax, running.count)
@@ -48,7 +49,8 @@ import Testing
             cluster.run(for: .milliseconds(100))
         }
 
-        /// Goes on until node 0 knows that the array has ended, for a minute at most.
+        /// Keeps finishing chunks until node 0 knows that the array has ended, for a minute at
+        /// most.
         func finish(_ array: TaskID, failed: (Int) -> [Int] = { _ in [] }) throws {
             for _ in 0..<600 where try !cluster.node(0, { $0.hasEnded(array) }) {
                 try finishRunning(failed: failed)
@@ -111,7 +113,7 @@ import Testing
         var first = TaskSpec.array(of: 4, parallel: 1)
         if isStopped { first.array?.failuresMax = 1 }
         let programs = try submit(first, to: cluster)
-        // The parent has no fifth member.
+        // The dependent array has a fifth member, which has no counterpart in the parent.
         var second = TaskSpec.array(of: 5)
         second.dependencies = [Dependency(on: id, .member)]
         cluster.submit(2, second)

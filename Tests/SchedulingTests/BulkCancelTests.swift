@@ -26,7 +26,7 @@ import Testing
         if case .canceled(let tasks)? = reply { tasks } else { nil }
     }
 
-    /// Lets every program exit that was told to stop.
+    /// Makes every program that was told to stop exit.
     private func obeyStops(in cluster: FileCluster) {
         for (node, id) in cluster.starts where cluster[node].wasTold(id, .noteEnd(.canceled)) {
             cluster.tell(node, .container(id, .exited(ExitStatus(code: 143))))
@@ -71,7 +71,8 @@ import Testing
         cluster.insert(1...30, at: 1) { _ in labeled(FileCluster.plain(on: 0)) }
         cluster.run(for: .seconds(5))
         let started = cluster.starts
-        // Neither flags nor closes get through.
+        // Keep the cancels from node 0: block both its table updates and node 1's requests to the
+        // lock.
         cluster.loses = { sender, receiver, packet in
             receiver == 0 && packet.hasPrefix("table") || sender == 1 && packet.hasPrefix("lock")
         }

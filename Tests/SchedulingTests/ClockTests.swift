@@ -18,7 +18,8 @@ import Testing
         NodeID(Wide128(high: 0, low: UInt64(number)))
     }
 
-    /// Node 0 with its peers' clocks, in seconds ahead of its own; `nil` for no answer.
+    /// A test case that gives how many seconds each peer's clock is ahead of node 0's, or `nil` if
+    /// the peer does not answer.
     struct Vote: Sendable, CustomTestStringConvertible {
         var testDescription: String
         var peers: [Int?]
@@ -151,7 +152,7 @@ import Testing
         cluster.submit(1, array)
         cluster.submit(2, cluster.delayed(by: 600, on: 1))
         cluster.run(for: ClockAgreement.pollInterval * 1.5)
-        // Two polls, in which three nodes ask two peers and get their answers.
+        // Two polls, in each of which three nodes exchange a question and an answer with two peers.
         #expect(count == 2 * 3 * 2 * 2)
         for number: UInt64 in [1, 2] { _ = cluster.reply(0, .cancel(FileCluster.task(number))) }
         cluster.run(for: .seconds(10))

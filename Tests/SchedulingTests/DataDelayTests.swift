@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A node that lacks a task's data leaves the task to others for a while.
+/// A node that lacks a task's data delays its claim, so that nodes with the data can claim first.
 @Suite struct DataDelayTests {
     private static func tree(_ number: UInt8, mebibytes: UInt64 = 2_048) -> FileTree {
         var tree = FileCluster.tree(number)
@@ -39,7 +39,7 @@ import Testing
         return cluster
     }
 
-    /// Submits a task, and returns after how many seconds it starts, and where.
+    /// Submits a task, and returns the seconds until it starts and the node that runs it.
     private func start(_ number: UInt64, _ spec: TaskSpec, in cluster: FileCluster) throws -> (
         seconds: Double, node: Int
     ) {
@@ -169,7 +169,8 @@ import Testing
         #expect(try cluster.node(2) { $0.executor.supervisor.claims().count } == 8)
     }
 
-    /// Members run for a second each, so none waits as long as the delay under the limit of two.
+    /// Each member runs for only a second, so with `parallelMax` 2 no single member waits as long
+    /// as the delay for missing data.
     @Test(arguments: [(parallelMax: 1, spreads: false), (2, true), (4_096, true)])
     func `an array spreads when the nodes with its data do not keep up`(
         parallelMax: Int, spreads: Bool

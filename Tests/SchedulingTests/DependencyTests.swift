@@ -118,7 +118,7 @@ import Testing
         cluster[1].stallsFetches = true
         cluster.submit(1, FileCluster.spec(on: 0))
         cluster.submit(2, after(1))
-        // The close waits for a copy of the outputs.
+        // The parent is closed in the lock only after its outputs are copied to another node.
         try cluster.finish(parent, AttemptOutputs(files: FileCluster.tree(1)))
         cluster.run(for: .seconds(2))
         #expect(cluster.state(1) == .complete && cluster.hasStarted(2) == (mutation != nil))
@@ -151,7 +151,8 @@ import Testing
         #expect(try cluster.status(FileCluster.task(100), at: 0).array?.counts[.canceled] == 1_000)
     }
 
-    /// Recursion would overflow the stack, and quadratic work would exceed the time limit.
+    /// The graph is so large that recursion would overflow the stack, and quadratic work would
+    /// exceed the time limit.
     @Test func `long chains and wide graphs are decided in one pass`() {
         var bench = TableBench(seed: 1, count: 1)
         var graph = DependencyGraph(mutation: nil)
@@ -159,7 +160,8 @@ import Testing
             let (task, table) = (TableBench.task(number), bench.replicas[0].table)
             return graph.update(task, table.record(task), table).decided
         }
-        // Task 5,000 has parents 1 to 4,096 and heads a chain of 10,000; all depend on task 1.
+        // Task 5,000 depends on tasks 1 to 4,096. A chain of 10,000 tasks follows it, and these
+        // also depend on task 1.
         for number in 1...4_096 as ClosedRange<UInt64> { bench.submit(number) }
         bench.submit(5_000, after: Array(1...4_096))
         bench.submit(5_001, after: [5_000])

@@ -16,7 +16,8 @@ import Testing
     private let id = FileCluster.task(1)
     private let parent = FileCluster.task(2)
 
-    /// Submits eight members that no node can run, of which only the first is ever reached.
+    /// Submits an array of eight members that no node can run, so that only its first member is
+    /// ever queued.
     private func submit(to cluster: FileCluster, hasParent: Bool = false) {
         var spec = FileCluster.array(8, on: 9)
         spec.array?.parallelMax = 1
@@ -78,7 +79,8 @@ import Testing
         try expectEnd(at: 0, cluster)
     }
 
-    /// Release 0.3.0 reads any reason on a canceled array as an unmet dependency.
+    /// Release 0.3.0 would misread a list of canceled members in the array's reason as an unmet
+    /// dependency.
     @Test func `the close names no cancels while a member is older`() throws {
         let cluster = try FileCluster(2)
         try cluster.add(.release3)

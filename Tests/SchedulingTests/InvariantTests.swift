@@ -5,7 +5,7 @@ import Testing
 @testable import Execution
 @testable import Scheduling
 
-/// A rule that our own code breaks stops the node, with a message that names the rule.
+/// When our own code breaks an invariant, the node stops with a message that names the invariant.
 @Suite struct InvariantTests {
     private static let id = ContainerID(
         task: TaskID(Wide128(high: 1, low: 2)), token: FencingToken(generation: 1, index: 5))

@@ -28,7 +28,8 @@ import Testing
     @Test func `nothing is kept where a service leaves no room anyway`() {
         let node = BusyNode(service: .seconds(8), services: 1)
         #expect(node.secondsUntilLarge(within: .seconds(3_600)) == nil)
-        // Three cores for an hour; each task takes 8 s, plus 0.25 s until the next pass.
+        // Small tasks keep three cores busy for an hour. Each takes 8 s, plus 0.25 s until the next
+        // scheduling pass.
         #expect(node.startedCount > 3 * 3_600 / 9)
     }
 
@@ -43,7 +44,7 @@ import Testing
         #expect(node.startedCount > before)
     }
 
-    /// The task's holder is unreachable, and the lock grants it to no other node.
+    /// The large task is held by an unreachable node, so the lock denies it to all others.
     @Test func `room is not kept for a task that somebody holds`() throws {
         let node = BusyNode(service: .seconds(8))
         _ = try #require(node.secondsUntilLarge(within: .seconds(600)))
@@ -54,7 +55,8 @@ import Testing
         #expect(node.startedCount >= before + 4)
         node.stealer.markHeld(BusyNode.large)
         for seconds in 46..<600 {
-            // Now and then all cores are free at once, and the lock is asked again.
+            // Whenever all cores happen to be free, the node asks for the large task, and is denied
+            // again.
             if node.secondsUntilLarge(within: .seconds(seconds)) != nil {
                 node.deny(retryAfter: .seconds(10))
             }
@@ -62,7 +64,8 @@ import Testing
         }
     }
 
-    /// Other programs have taken memory that small tasks had reserved and not used.
+    /// Programs outside Magpie take the memory that the large task needs, which small tasks had
+    /// reserved but not used.
     @Test func `room is kept no longer once the machine can't have it`() {
         let node = BusyNode(service: .seconds(8))
         #expect(node.secondsUntilLarge(within: .seconds(33)) == nil)
@@ -91,7 +94,8 @@ import Testing
         #expect(passed.keeperCount == nodes)
     }
 
-    /// A full window of older tasks also fits once the node is empty.
+    /// The large task must be chosen although a whole scan window of older tasks also fits the
+    /// empty node.
     @Test func `the task that room was kept for gets it`() throws {
         var stealer = Stealer(policy: .none, capacity: BusyNode.capacity)
         stealer.reserve(BusyNode.capacity)
@@ -120,7 +124,8 @@ import Testing
             at: .zero + time, generator: SeededGenerator(seed: 1))
     }
 
-    /// Adds a much later small task, and returns the oldest task of each size that it would pass.
+    /// Queues a much later small task, and returns the oldest task of each size that it would
+    /// overtake.
     private func passed(in queue: inout StealQueue, _ lead: Duration = PassedTask.lead) -> [UInt64]
     {
         insert(1 << 20, BusyNode.small, at: PassedTask.lead, into: &queue)

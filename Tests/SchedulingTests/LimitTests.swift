@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Limits hold tasks back and refuse submissions; every node has one core.
+/// Tests that submitters' limits delay tasks and refuse submissions, on nodes with one core each.
 @Suite struct LimitTests {
     private static func spec(
         of submitter: String = "alice", millis: UInt32 = 100, on node: Int? = nil

@@ -53,7 +53,7 @@ import Testing
         let id = try run(Self.uncapped, using: use, on: &rig)
         #expect(rig.submit(Self.uncapped, id: Self.task(2)) == nil)
         rig.step(.container(id, .exited(ExitStatus(code: 0))))
-        // A measurement that was under way comes late.
+        // A measurement that began before the exit arrives after it.
         rig.step(.containersMeasured([MeasuredUse(container: id, resources: use)]))
         #expect(rig.submit(Self.uncapped, id: Self.task(3)) != nil)
         #expect(rig.creates(of: Self.task(2)).count == 1)
@@ -106,7 +106,7 @@ import Testing
         #expect(reason.hasPrefix("out of memory") && reason.contains("without --memory"))
     }
 
-    /// The node claims the task only to close a reported end.
+    /// The node requests a claim only to close a task whose attempt has ended on another node.
     ///
     /// Before the grant, a newer attempt turns out to be lost, so the task must run again.
     @Test(arguments: [true, false])

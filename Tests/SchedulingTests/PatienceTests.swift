@@ -11,7 +11,8 @@ import Testing
 /// How long the cluster waits for a paused attempt, and what ends that wait.
 @Suite struct PatienceTests {
     private static let first = FileCluster.task(1)
-    /// The most that expiry, election and stealing add to the patience, with 5 s leases.
+    /// The longest extra wait beyond the patience, for lease expiry, election and stealing, with 5
+    /// s leases.
     private static let slack: Duration = .seconds(10)
 
     private func expectMove(of attempt: FileCluster.Attempt, in cluster: FileCluster, after: Int) {
@@ -39,7 +40,8 @@ import Testing
         expectMove(of: try cluster.work(spec, for: work), in: cluster, after: wait)
     }
 
-    /// Fills three nodes with a task each, and cuts the first one's node off for longer than its patience.
+    /// Runs one task on each of three nodes, and cuts off the first task's node for longer than the
+    /// task's patience.
     private func outlastPatience(in cluster: FileCluster) throws -> [FileCluster.Attempt] {
         var spec = FileCluster.pausing(patience: .seconds(5))
         spec.resources = Resources(cpuMillis: 1_000, memoryBytes: 1 << 20)

@@ -71,7 +71,8 @@ import Testing
         #expect(try !busy.cluster.status(urgent, at: 0).attempts.isEmpty && busy.victims.isEmpty)
     }
 
-    /// Other tasks keep starting, so that the victim ages past the priority that has stopped it.
+    /// Other tasks keep starting, so that ageing would raise the victim's priority above its
+    /// preemptor's.
     @Test(.slow) func `ageing does not lift a victim above its preemptor`() throws {
         let busy = try BusyCluster(2)
         let victim = try busy.launch(
@@ -229,7 +230,7 @@ import Testing
     private let victim = FileCluster.task(1)
     private let winner = FileCluster.task(2)
 
-    /// A node that has just told the holder of its only GPU to stop.
+    /// A node that has just told the task that uses its only GPU to stop.
     private func stopping() throws -> (NodeRig, ContainerID) {
         var rig = try NodeRig {
             $0.capacity.counts["gpu"] = 1

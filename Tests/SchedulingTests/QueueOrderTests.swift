@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The order in which one stealer takes the tasks of several submitters and priorities.
+/// The order in which one node takes the tasks of several submitters and priorities.
 @Suite struct QueueOrderTests {
     private let ana = QueueKey(submitter: "ana")
     private let ben = QueueKey(submitter: "ben")
@@ -42,7 +42,8 @@ import Testing
         #expect(node.fill() == [.closing, urgent, urgent, urgent, ben])
     }
 
-    /// With one slot, the flooding submitter's share is also zero whenever the slot is free.
+    /// The hard case is a single slot: when it is free, the submitter with the backlog has a share
+    /// of zero, like the new submitter.
     @Test(arguments: [1, 4], [Duration.seconds(1), .seconds(3_600)])
     func `a new submitter gets the next slot despite an old flood`(slots: Int, length: Duration) {
         let node = QueueNode(QueueNode.cores(slots))
@@ -59,7 +60,8 @@ import Testing
         let low = QueueKey(submitter: submitter, priority: -3)
         node.offer(700, ana)
         node.offer(700, low)
-        // An ageing step lasts 16 claims here, and each wait includes one partial step.
+        // The low priority is served every three to four ageing steps of 16 claims each, since each
+        // wait includes a partial step.
         let served = node.serve(640, every: .seconds(10))
         #expect((9...10).contains(served.count { $0 == low }))
     }
@@ -105,7 +107,8 @@ import Testing
 
     // MARK: Many nodes
 
-    /// What each of 1,000 nodes would choose at one moment, in a cluster with 1,000 claims a second.
+    /// The queues from which a sample of 1,000 nodes would take a task at the same moment, in a
+    /// cluster with 1,000 claims a second.
     private func choices(held: [QueueKey: Int], _ offer: (QueueNode) -> Void) -> [QueueKey] {
         let ids = (0..<1_000).map { NodeID(Wide128(high: 0, low: $0)) }
         var shares = ClusterShares(capacity: QueueNode.cores(4_000))
@@ -243,12 +246,12 @@ import Testing
     }
 }
 
-/// A lone stealer whose claims are always granted, and which may always keep room.
+/// A single node's `Stealer`, whose claims are always granted, and which may always keep room.
 private final class QueueNode {
     var stealer: Stealer
     var shares: ClusterShares
     var now = Instant.zero
-    /// For each endless array, the number of chunks that it has yet to offer.
+    /// For each simulated endless array, the number of chunks to add to the queue next.
     var windows: [QueueKey: Int] = [:]
     private var tasks: [(key: QueueKey, resources: Resources)] = []
     private var running: [Int] = []

@@ -30,7 +30,8 @@ import Testing
             cluster.run(for: .seconds(1))
         }
 
-        /// For `seconds`, ends each member on these nodes (or only on `gpu`); returns the count.
+        /// For `seconds`, ends every member that starts on these nodes (or only on `gpu`), and
+        /// returns how many it ended.
         func end(on nodes: [Int], gpu: String? = nil, code: Int32 = 1, seconds: Int) -> Int {
             let before = ended.count
             var outputs = AttemptOutputs()
@@ -56,7 +57,8 @@ import Testing
         }
     }
 
-    /// One more member may be claimed while the last failure is being stored.
+    /// How many members fail before a node backs off, allowing for one more that it claims while
+    /// the last failure is being stored.
     private let streak = QuickFailures.streakMin...QuickFailures.streakMin + 1
 
     @Test func `a failing node tries one member after each backoff, which doubles`() throws {

@@ -38,7 +38,7 @@ import Testing
         return cluster
     }
 
-    /// The due times given to the started runs, as minutes of UTC.
+    /// The due time that each started run was given, in minutes of UTC.
     private func started(_ cluster: FileCluster) -> [Int64] {
         let told = cluster.starts.map { cluster.createdSpec(of: $0.id.task)?.environment }
         return (0..<Int64(400)).flatMap { minute in

@@ -58,7 +58,7 @@ import Testing
         busy.run(for: 60)
         let both = busy.keepers
         #expect(both.count == 2 && both.contains(first[0]))
-        // A third keeper is due now, but a cluster of four allows only two.
+        // Wait long enough for a third node to keep room. In a cluster of four, only two may.
         busy.run(for: 360)
         #expect(busy.keepers == both && RoomKeepers.countMax(among: 100) == 25)
     }
@@ -74,7 +74,7 @@ import Testing
         try busy.launch(BusyCluster.task(timeout: 500, on: 2))
         busy.submit(BusyCluster.task(cores: 4, priority: 1))
         busy.submit(100) { _ in BusyCluster.task(seconds: 20) }
-        // The second node's timeout ends later, so it does not keep room either.
+        // Only node 2 keeps room: node 0 runs a service, and node 1's task times out later.
         busy.run(for: 150)
         #expect(busy.keepers == [2])
     }
@@ -89,7 +89,7 @@ import Testing
         #expect(busy.runs.map(\.spec.priority) == [0, 0, 1, 1])
     }
 
-    /// The task's row still says "running" when the node chooses the next task.
+    /// When the node chooses its next task, the table still shows the ended task as running.
     @Test(.slow) func `a task that has just ended is not in its submitter's share`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(by: "ben", on: 1))
@@ -100,7 +100,9 @@ import Testing
         #expect(busy.runs.map(\.spec.submitter) == ["ben", "ana", "ana"])
     }
 
-    /// Cy has no share and goes first; ben's share exceeds ana's, so his task must not follow.
+    /// Submitter cy runs nothing, so his task goes first.
+    ///
+    /// Submitter ben uses more than ana, so his task must not overtake her large one.
     @Test(.slow) func `a later task of a batch does not overtake the large one either`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(on: 1))
@@ -112,7 +114,8 @@ import Testing
         #expect(busy.secondsUntilStart(of: large, within: 50) != nil)
     }
 
-    /// A node whose room is free in about 100 s, and the task that it keeps the room for.
+    /// A cluster whose first node is busy for about 100 s, and the large task that this node keeps
+    /// room for.
     private func keeping(timeout: Int? = 100, nodes: Int = 1) throws -> (BusyCluster, TaskID) {
         let busy = try BusyCluster(nodes)
         try busy.launch(BusyCluster.task(seconds: 95, timeout: timeout, on: 0))

@@ -14,7 +14,9 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What a per-minute schedule leaves behind; `MAGPIE_SCHEDULE_RUNS=525600` runs it for a year.
+/// Checks which records a schedule that runs every minute leaves behind.
+///
+/// `MAGPIE_SCHEDULE_RUNS=525600` runs it for a year.
 @Suite struct ScheduleHistoryTests {
     private static let runCount =
         ProcessInfo.processInfo.environment["MAGPIE_SCHEDULE_RUNS"].flatMap { Int64($0) } ?? 40
@@ -26,7 +28,7 @@ import Testing
         cluster.submit(2, FileCluster.plain())
         try cluster.finish(FileCluster.task(2))
         cluster.add(FileCluster.scheduled())
-        // Halfway, an outage misses more runs than one lock request can carry.
+        // Halfway through, simulate an outage that misses more runs than fit in one lock request.
         let (half, outage) = (Self.runCount / 2, Int64(5_000))
         for number in 1...Self.runCount {
             let minute = number > half ? number + outage : number
@@ -41,7 +43,7 @@ import Testing
             cluster.run(for: .seconds(10))
             cluster.tell(0, .housekeeping)
         }
-        // A quarter of the history is five runs.
+        // The schedule keeps its last five runs, which is a quarter of the history's limit.
         let lastCollected = UInt64(Self.runCount + outage - 5)
         let names = RunNames(schedule: FileCluster.schedule)
         let (table, lock) = try cluster.node(0) { ($0.table, $0.lock) }

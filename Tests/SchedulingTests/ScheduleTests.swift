@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Which runs of a schedule start, and which are skipped, on whole nodes.
+/// Tests which runs of a schedule start and which are skipped, on complete nodes.
 @Suite struct ScheduleTests {
     private static let id = FileCluster.schedule
     private static let year: Int64 = 525_600
@@ -247,7 +247,8 @@ import Testing
         for minute: Int64 in 1...2 { cluster.jump(to: minute) }
         #expect(cluster.starts.isEmpty == (mutation == nil))
         guard isCollected else { return }
-        // The stale node can end the schedule alone, as it must if the other replicas are lost.
+        // The stale node must be able to remove the schedule by itself, in case the other replicas
+        // are lost.
         _ = cluster.reply(2, .schedule(.remove(Self.id)))
         cluster.run(for: .seconds(30))
         #expect(try cluster.node(2) { $0.table.openTasks.isEmpty })

@@ -20,7 +20,8 @@ import Testing
 
     private static let mutations = [nil, NodeMutation.trustsOldClockReadings]
 
-    /// Node 0 thaws one second after minute 2, with readings from before that minute.
+    /// Thaws node 0 one second after minute 2, and gives it `request` along with clock readings
+    /// from before that minute.
     private func thaw(_ cluster: FileCluster, _ stale: Stale, asking request: ScheduleRequest) {
         cluster.jump(to: 1, second: 59, wait: 2)
         let old = cluster.wallTime(of: 0) + .seconds(-2)
@@ -35,7 +36,8 @@ import Testing
             }
         }
         let id = cluster.ask(0, .schedule(request))
-        // One more stale reading is queued behind the request, and the next one is late.
+        // Another stale clock reading is queued behind the request, and the next fresh one comes
+        // late.
         if stale == .ownClock { cluster.tell(0, .wallClock(old)) }
         cluster.run(for: stale == .ownClock ? .milliseconds(500) : .microseconds(1))
         cluster.tell(0, .wallClock(cluster.wallTime(of: 0)))
@@ -43,7 +45,7 @@ import Testing
         #expect(cluster.replies[id] != nil && cluster.replies[id]?.refusal == nil)
     }
 
-    /// A cluster that compares its clocks, for a schedule that is not due.
+    /// A cluster with a yearly schedule that is not due, but makes the nodes compare their clocks.
     private func cluster(_ count: Int, _ mutation: NodeMutation?) throws -> FileCluster {
         let cluster = try FileCluster(count, mutation: mutation)
         var other = FileCluster.scheduled("@yearly")

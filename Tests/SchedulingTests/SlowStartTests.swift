@@ -5,7 +5,7 @@ import Testing
 @testable import ClusterHarness
 @testable import Scheduling
 
-/// Nodes with 1 GiB fill up with tasks that name no resources.
+/// Tests how nodes with 1 GiB of memory fill up with tasks that request no resources.
 @Suite struct SlowStartTests {
     private func cluster(of count: Int = 1, cores: UInt32 = 2) throws -> FileCluster {
         try FileCluster(count) {

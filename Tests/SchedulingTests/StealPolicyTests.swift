@@ -159,7 +159,7 @@ import Testing
 
     @Test func `spreading counts tasks per core, and not what they ask for`() {
         let policy = StealPolicy.spread(StealPolicyTests.plain)
-        // One task on one core: half of the slope.
+        // Both nodes would have one task per core, which gives a delay of half the policy's slope.
         #expect(wait(policy, load: 0.1, tasks: 0, cores: 1) == .milliseconds(20))
         #expect(wait(policy, load: 0.9, tasks: 3, cores: 4) == .milliseconds(20))
         let waits = (0...20).map { wait(policy, load: 0.5, tasks: $0) }
@@ -175,7 +175,8 @@ import Testing
         }
         let mean = waits.reduce(0, +) / 20_000
         #expect(abs(mean - 0.02) < 5 * 0.02 / 141)
-        // A share of e^−1 of the waits exceeds the mean, and e^−2 exceeds twice the mean.
+        // In an exponential distribution, a fraction e^−1 of the waits exceeds the mean, and e^−2
+        // exceeds twice the mean.
         #expect(abs(Double(waits.count { $0 > 0.02 }) / 20_000 - 0.36788) < 0.02)
         #expect(abs(Double(waits.count { $0 > 0.04 }) / 20_000 - 0.13534) < 0.02)
     }

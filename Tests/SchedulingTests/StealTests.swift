@@ -241,12 +241,13 @@ extension StealQueue {
             #expect(rank == tasks.map { Int(stealer.lag(for: $0)) }.min())
             choices[choice.task, default: 0] += 1
         }
-        // At most the nodes with rank 0 for a task may choose it.
+        // Only nodes that have rank 0 for a task may choose it, which limits how many do.
         let candidates = Int(try #require(policy.rule.candidates))
         #expect(choices.values.allSatisfy { $0 <= candidates }, "\(choices.values)")
     }
 
-    /// A lost machine held many tasks that wait for it, so the lock denies all claims on them.
+    /// A lost machine holds many tasks that must wait for its return, so the lock denies all claims
+    /// on them.
     @Test func `denied claims do not block a newer task`() throws {
         var stealer = Stealer(
             policy: .none, capacity: Resources(cpuMillis: 4_000, memoryBytes: 4 << 30))
@@ -354,7 +355,8 @@ extension StealQueue {
         #expect(stealer.hasRoom(for: large))
     }
 
-    /// Common when another node ends a task: it is postponed, then closed at once.
+    /// This is common when another node ends a task: this node postpones the task, and removes it
+    /// right after.
     @Test func `a postponed task that was removed does not wake a node with a backlog`() {
         let capacity = Resources(cpuMillis: 4_000, memoryBytes: 4 << 30)
         var stealer = Stealer(policy: .none, capacity: capacity)

@@ -8,7 +8,7 @@ import Testing
 @Suite(.slow) struct ArraySafetyTests {
     /// A small simulation whose seed reaches the case under test.
     struct Run: Sendable {
-        /// The first seed to try; later ones are searched if traces have changed.
+        /// The first seed to try; later seeds are tried if code changes have altered the run.
         var seed: UInt64 = 1
         var faults: [FaultKind] = []
         var tasks = 40
@@ -162,7 +162,9 @@ import Testing
         #expect(older.arrayCount + older.dependentCount == 0)
     }
 
-    /// Seven members in chunks of two, two chunks at once; each row closes chunks from 0 on.
+    /// A test case for an array of seven members in chunks of two, of which two run at once.
+    ///
+    /// `chunks` gives the chunks' outcomes, starting at chunk 0.
     struct Closed: Sendable {
         var chunks: [TaskOutcome.Kind?]
         var isSealed: Bool

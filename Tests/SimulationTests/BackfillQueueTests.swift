@@ -14,7 +14,9 @@ import Testing
         var nodes = 1
     }
 
-    /// When each job, or each of its ranks, starts on nodes of four cores, in seconds; user 2 has a higher priority.
+    /// The start time in seconds of each job, or of each of its ranks, on nodes with four cores.
+    ///
+    /// User 2 has a higher priority.
     private func starts(
         _ jobs: [Job], nodes: Int = 1, _ change: (inout BackfillQueue.Rules) -> Void = { _ in }
     ) -> [Int64] {
@@ -43,7 +45,8 @@ import Testing
 
     @Test(arguments: [(98, 2), (99, 110)] as [(Int64, Int64)])
     func `a task passes only if its timeout ends by the reservation`(timeout: Int64, start: Int64) {
-        // The last one runs for 5 s either way: the queue must not know that.
+        // The last job runs for 5 s whatever its timeout, but the queue must decide by the timeout
+        // alone.
         let jobs = [
             Job(at: 0, cores: 2, runs: 100, timeout: 100),
             Job(at: 1, cores: 4, runs: 10, timeout: 10),
@@ -83,7 +86,8 @@ import Testing
     func `the node that is free soonest is reserved, for as many tasks as the depth says`(
         depth: Int, expected: [Int64]
     ) {
-        // With one reservation the last task takes the first node, and the fourth waits for the third.
+        // With only one reservation, the last job backfills the first node, so the fourth job must
+        // wait for the third to end.
         let jobs = [
             Job(at: 0, cores: 3, runs: 200, timeout: 200),
             Job(at: 0, cores: 3, runs: 100, timeout: 100),

@@ -48,7 +48,7 @@ import Testing
         #expect(summary(first.output)?.contains("trace ") == true)
     }
 
-    /// Regression seeds.
+    /// Seeds that once showed these bugs.
     ///
     /// 1861: a session keeps a forfeited claim. 1203: a stale node cancels a member that has run.
     /// 126: a restarted sole voter with a fast clock reaches no peer. 256: a member that resumed
@@ -61,7 +61,8 @@ import Testing
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
-    /// The bugs: a stale node claims an ended rank, clocks diverge, a chunk's row is lost.
+    /// These seeds once showed three bugs: a stale node claimed an ended rank, clocks diverged, and
+    /// a chunk's row was lost.
     @Test(.slow, arguments: ["653000526", "653000776", "653000980"])
     func `a seed that has shown a fault after an outage is clean`(seed: String)
         async throws
@@ -70,18 +71,18 @@ import Testing
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
-    /// A node reports an attempt as lost that its duplicate has frozen.
+    /// In this seed, a node reports an attempt as lost while its duplicate has the attempt frozen.
     @Test(.slow) func `a seed with a dropped attempt on a duplicate node is clean`() async throws {
         let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--seed", "823400089"]
         #expect(try await simulate(["run"] + options).code == 0)
     }
 
-    /// Regression seeds.
+    /// Seeds that once showed these bugs.
     ///
     /// 812300011: a stale node shortens the wait for inputs. 930120057: a preempted task that has
     /// exited is also killed for its memory. 930120177: a task has its parent's outputs, but no
-    /// node can send their marks. 641230535: a full disk keeps a collected record until the next
-    /// start.
+    /// node can send the list of inputs that the parent deleted. 641230535: a full disk keeps a
+    /// collected record until the next start.
     @Test(.slow, arguments: ["812300011", "930120057", "930120177", "641230535"])
     func `a larger seed that has shown a fault is clean`(seed: String) async throws {
         let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--unpaused"]
@@ -97,7 +98,8 @@ import Testing
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }
         for word in help.split(whereSeparator: { !isOfWord($0) }) where word.hasPrefix("--") {
-            // Every option that changes the run must be in this test, and so in the replay command.
+            // Require `options` to list every option that affects a run, so that this test checks
+            // that the replay command repeats it.
             let isOfTheRun = !["--seed", "--seeds", "--trace", "--help"].contains(word)
             #expect(!isOfTheRun || options.contains(String(word)), "\(word) is not replayed")
         }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Simulate
 
-/// Work that is spread over cores.
+/// Tests `Crew`, which spreads work over CPU cores.
 @Suite(.timeLimit(.minutes(60))) struct CrewTests {
     private struct Enough: Error {}
 

@@ -4,14 +4,14 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Devices and counts under all faults.
+/// Simulates tasks with devices and counted resources under all faults.
 @Suite(.slow) struct DeviceSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
         scenario.deviceChance = 1
         scenario.longTaskShare = 0.6
         if let mutation {
-            // Both bugs need only a restart.
+            // Both mutations show with a single node that crashes and restarts.
             (scenario.nodeCount, scenario.faultKinds, scenario.isSwarm) = (1, [.crash], false)
             scenario.mutation = .node(mutation)
         }

@@ -55,8 +55,10 @@ import Testing
         #expect(study.drawnTaskCount == 1_000_000)
     }
 
-    /// With equal shares the urgent user would be backlogged, and in order of arrival `anna` would get
-    /// twice as much as `ben`.
+    /// The load is chosen so that wrong orders show.
+    ///
+    /// If priorities were ignored, the urgent user would build up a backlog. In order of arrival,
+    /// `anna` would get twice as much as `ben`.
     @Test(
         .slow,
         arguments: [

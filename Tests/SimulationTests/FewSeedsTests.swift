@@ -2,9 +2,10 @@ import Model
 import SimulationHarness
 import Testing
 
-/// Two small runs of each workload under faults, for every change.
+/// Two small runs of each workload under faults, quick enough to run for every change.
 ///
-/// The slow suites beside this one search many seeds, until every path is taken and every mutation noticed.
+/// The slow suites in this folder search many seeds, until every path is taken and every mutation
+/// is caught.
 @Suite struct FewSeedsTests {
     struct Row: Sendable {
         let name: String
@@ -39,7 +40,8 @@ import Testing
             "checkpoints", { ($0.checkpointChance, $0.checkpointShare) = (1, 0.6) },
             isUsed: has(.checkpointRecorded)),
         Row("devices", { $0.deviceChance = 1 }, isUsed: { $0.deviceAssignments > 0 }),
-        // The sweeps are arrays, which are checked only if `arrayShare` is above zero.
+        // This workload submits arrays, which the simulator checks only if `arrayShare` is above
+        // zero.
         Row(
             "bad machines",
             {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Reports
 
-/// Feeds the checks on outputs and history cases that they must detect or allow.
+/// Gives the simulator's checks of outputs and history cases that they must either detect or allow.
 @Suite struct FileCheckerTests {
     private static let task = TaskID(Wide128(high: 0, low: 1))
     private static let second: Int64 = 1_000_000_000
@@ -29,7 +29,8 @@ import Testing
         return status
     }
 
-    /// Attempts 1 and 2 have run, and claim 3 closes the end of attempt 2.
+    /// A test case in which attempts 1 and 2 have run, and a third claim closes the task with
+    /// attempt 2's result.
     struct Shown: Sendable {
         var state = TaskState.complete
         /// The attempt whose outputs each node shows, in turn.

@@ -4,10 +4,10 @@ import TestSupport
 import Testing
 
 @Suite(.slow) struct IdleTests {
-    /// IP packets that a node sends in a second, in a cluster without tasks.
+    /// The IP packets that a node sends per second in a cluster without tasks.
     ///
-    /// A frame on a stream counts as two: its segment, and the acknowledgement. What a connection costs
-    /// by itself is left out.
+    /// A frame on a TCP stream counts as two packets: its segment and the acknowledgement. The
+    /// connection's own overhead is left out.
     private func packetsPerSecond(nodes: Int, seed: UInt64) -> Double {
         var scenario = Scenario(seed: seed, nodeCount: nodes, taskCount: 0)
         scenario.faultKinds = []

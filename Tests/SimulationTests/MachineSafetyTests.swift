@@ -4,7 +4,8 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs in which machines lose mounts, have outside users, and fail the members of a sweep.
+/// Simulations in which machines lose mounts, are used by programs outside Magpie, and make an
+/// array's members fail.
 @Suite(.slow) struct MachineSafetyTests {
     @Test(arguments: [
         (NodeMutation.ignoresQuickFailures, "after three quick failures"),

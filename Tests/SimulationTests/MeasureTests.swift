@@ -93,7 +93,7 @@ import Testing
         #expect(result.slowdowns == [1.5, 1, 4])
         #expect(result.responses == [6, 4])
         #expect(near(result[.responseMean], 5))
-        // What was submitted before the warm-up's end is not counted.
+        // Tasks submitted before the end of the warm-up are not counted.
         run.warmUpEnd = 2 * MeasureTests.second
         let later = run.result(FairnessStudy())
         #expect(later.waits == [4] && later.responses == [4])
@@ -111,7 +111,8 @@ import Testing
             [MeasureTests.task(0, at: 0, lasting: 1), MeasureTests.task(1, at: 0, lasting: 1)],
             [MeasureTests.span(0, 0, 6, 7), MeasureTests.span(1, 1, 6, 7)])
         #expect(run.result(FairnessStudy()).measures[.starved] == nil)
-        // Both tasks wait 6 s: six times a fair time of 1 s, and three times one of 2 s.
+        // Both tasks wait 6 s. That is six times the first task's fair response time (1 s), and
+        // three times the second's (2 s).
         run.fairWaits = [0, MeasureTests.second]
         var study = FairnessStudy()
         #expect(run.result(study)[.starved] == 0.5)
@@ -140,7 +141,8 @@ import Testing
     }
 
     @Test func `a backlogged user is compared with the fair share, a light one by the wait`() {
-        // Of three cores the flood asks for four and the light user for half of one.
+        // The cluster has three cores. The backlogged user asks for four, and the light user for
+        // half a core on average.
         var run = MeasureTests.run(
             [
                 MeasureTests.task(0, at: 0, lasting: 10, cores: 2, gibibytes: 0),
@@ -157,7 +159,7 @@ import Testing
         (run.windowCosts.claimRequests, run.windowCosts.claims) = (3, 4)
         run.windowCosts.denials = 2
         let measures = run.result(FairnessStudy()).measures
-        // The flood held 2 cores, and its fair share is 2.5.
+        // The backlogged user held 2 cores, which is 20 % below the fair share of 2.5.
         #expect(near(measures[.shareDeviation], 0.2))
         #expect(near(measures[.shareDeviationFromCentral], 1.0 / 3))
         #expect(near(measures[.lightWaitP95], 3))
@@ -200,7 +202,7 @@ import Testing
             return run.result(FairnessStudy()).measures[.convergence]
         }
         #expect(near(convergence(from: 20, to: 20), 6))
-        // Convergence is measured from the disturbance's end, against the state before it.
+        // Convergence is the time from the disturbance's end until the state before it is regained.
         #expect(near(convergence(from: 20, to: 22), 4))
         #expect(near(convergence(from: 20, to: 30), 0))
         run.disturbance = 38 * MeasureTests.second...38 * MeasureTests.second

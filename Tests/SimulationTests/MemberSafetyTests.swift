@@ -4,7 +4,8 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Waiting for a parent's start or its members, single cancels and excluded nodes, under all faults.
+/// Simulates, under all faults, dependencies on a parent's start or its members, cancels of single
+/// members, and excluded nodes.
 @Suite(.slow) struct MemberSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)

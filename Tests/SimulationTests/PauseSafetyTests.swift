@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Tasks that pause, beside others and under all faults.
+/// Simulates tasks that pause on a partition, mixed with other tasks and under all faults.
 @Suite(.slow) struct PauseSafetyTests {
     private func run(seed: UInt64) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 25)
@@ -22,7 +22,8 @@ import Testing
         #expect(unseen.isEmpty)
     }
 
-    /// What goes wrong in runs of long tasks with one kind of fault.
+    /// The violations found in runs of long tasks, with one kind of fault and the changes that
+    /// `damage` makes.
     private func findings(_ damage: @escaping (inout Scenario) -> Void) -> some Sequence<String> {
         (0..<60 as Range<UInt64>).lazy.compactMap { seed in
             var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 40)

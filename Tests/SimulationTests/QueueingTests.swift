@@ -11,7 +11,7 @@ import Testing
         var testDescription: String { "\(confidence), \(degrees) degrees" }
     }
 
-    // From the tables of every textbook.
+    // Quantiles of Student's t distribution, from standard tables.
     @Test(arguments: [
         Row(confidence: 0.95, degrees: 1, quantile: 12.7062),
         Row(confidence: 0.95, degrees: 2, quantile: 4.30265),
@@ -31,7 +31,7 @@ import Testing
         let estimate = Estimate(samples: [9, 10, 11], confidence: 0.95)
         #expect(estimate.mean == 10)
         #expect(estimate.count == 3)
-        // 4.30265 · 1 / √3
+        // The half width is t · s / √n = 4.30265 · 1 / √3.
         #expect(abs(estimate.halfWidth - 2.48414) < 1e-3)
         #expect(Estimate(samples: [1], confidence: 0.95).halfWidth == .infinity)
         #expect(Estimate(samples: [], confidence: 0.95).halfWidth == .infinity)
@@ -40,7 +40,7 @@ import Testing
     @Test func `the interval is wider when compared with a mean of few runs`() {
         let exact = Estimate(samples: [9, 10, 11], confidence: 0.95)
         let single = Estimate(samples: [9, 10, 11], confidence: 0.95, runsCompared: 1)
-        // √(1/3 + 1) instead of √(1/3).
+        // The half width grows with √(1/3 + 1) instead of √(1/3), so it doubles.
         #expect(abs(single.halfWidth - 2 * exact.halfWidth) < 1e-9)
     }
 
@@ -62,7 +62,7 @@ import Testing
     }
 
     @Test func `an error that halves with the size is extrapolated away`() {
-        // 5 + 3 / n at n = 10 and n = 20.
+        // The two means are 5 + 3 / n for n = 10 and n = 20, so the limit is 5.
         let single = Estimate(mean: 5.3, halfWidth: 0.3, count: 4)
         let double = Estimate(mean: 5.15, halfWidth: 0.2, count: 4)
         let endless = Estimate.extrapolated(single: single, double: double)
@@ -84,7 +84,7 @@ import Testing
         let mean = Statistics.mean(draws)
         let deviation = (distribution.secondMoment - distribution.mean * distribution.mean)
             .squareRoot()
-        // Five standard errors.
+        // Allow five standard errors of the mean.
         #expect(abs(mean - distribution.mean) <= 5 * deviation / 200 + 1e-9, "\(mean)")
         #expect(draws.allSatisfy { $0 >= 0 })
     }

@@ -9,7 +9,7 @@ import Testing
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 25)
         (scenario.rankChance, scenario.checkpointChance, scenario.drainChance) = (1, 1, 0.5)
-        // Only a rank that outlasts a lease can outlive its rank 0.
+        // Use long tasks: a rank can outlive its rank 0 only if it runs for longer than a lease.
         if mutation == nil { scenario.longTaskShare = 1 }
         if mutation == .preemptsBeforeRoster { scenario.preemptionChance = 1 }
         scenario.mutation = mutation.map { .node($0) }

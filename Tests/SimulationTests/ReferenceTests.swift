@@ -3,7 +3,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Reference schedulers run the tasks of studies.
+/// Tests the reference schedulers that studies compare Magpie with.
 @Suite struct ReferenceTests {
     private static let second: Int64 = 1_000_000_000
 

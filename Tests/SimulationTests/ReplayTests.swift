@@ -8,7 +8,8 @@ import Testing
 
 @testable import Simulate
 
-/// Replay of Standard Workload Format traces, which reports every adjustment to them.
+/// Tests the replay of Standard Workload Format traces, which must report every adjustment that it
+/// makes to a trace.
 @Suite final class ReplayTests {
     private static let second: Int64 = 1_000_000_000
     private let folder = FileManager.default.temporaryDirectory

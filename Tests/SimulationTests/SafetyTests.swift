@@ -14,60 +14,70 @@ import Testing
         #expect(report.counts.events > 1_000)
     }
 
-    /// Uses `lan`, with slow guards, since the `local` profile has only one lease length.
+    /// This test uses the `lan` profile, with slow guards, since the `local` profile never shortens
+    /// leases.
     @Test func `a fresh cluster keeps its promises while its leases are shortened`() {
         var scenario = Scenario(seed: 58, nodeCount: 4, taskCount: 20)
         (scenario.profile, scenario.livenessLimit, scenario.isSwarm) = (.lan, .seconds(900), false)
         #expect(World.run(scenario).violation == nil)
     }
 
-    /// Found by a soak: a newer node's writes must be on all nodes only once it is back.
+    /// Regression test from a soak run: fields that an isolated node wrote need to be on all nodes
+    /// only after it has reconnected.
     ///
-    /// The newer node is cut off and acknowledges a task alone. A client submits the same task to
-    /// another node, and the majority goes on.
+    /// A node with a newer version is cut off and acknowledges a task alone. A client submits the
+    /// same task to another node, and the majority continues.
     @Test func `an isolated node's writes do not count as lost before it returns`() {
         let report = World.run(SafetyTests.found(4_129))
         #expect(report.violation == nil)
         #expect(report.counts.minorities == 1)
     }
 
-    /// Found by a soak: one packet both reveals a duplicate instance and releases held replies.
+    /// Regression test from a soak run, in which one packet both released held replies and made the
+    /// daemon stop as a duplicate.
     @Test func `a stopping daemon first sends the replies that the same event produced`() {
         let report = World.run(SafetyTests.found(100_415))
         #expect(report.violation == nil)
         #expect(report.counts.clonesStopped > 0)
     }
 
-    /// Found by a soak: a joiner's duplicate requested its own token, and the reply was addressed
-    /// to a nonexistent machine.
+    /// Regression test from a soak run, in which a joiner's duplicate requested its own token, and
+    /// the reply was addressed to a nonexistent machine.
     @Test func `a copy of a node that is no member yet may join`() {
         let report = World.run(SafetyTests.found(202_555))
         #expect(report.violation == nil)
     }
 
-    /// Found by a soak: an operator replaced a frozen machine whose thaw was still scheduled.
+    /// Regression test from a soak run, in which an operator replaced a frozen machine whose thaw
+    /// was still scheduled.
     @Test func `a replaced machine ignores the thaw scheduled for its predecessor`() {
         let report = World.run(SafetyTests.found(300_284, without: [.leave, .blackout]))
         #expect(report.violation == nil)
     }
 
-    /// Found by a soak: a joiner was sent forever to the one member that it could not reach, and a
-    /// copy of an evicted node's disk was started.
+    /// Regression tests for two simulator bugs found in soak runs.
+    ///
+    /// A joiner was sent forever to the one member that it could not reach. A copy of an evicted
+    /// node's disk was started.
     @Test(arguments: [1_001_748, 1_001_906] as [UInt64])
     func `the simulator treats joiners and disk copies as an operator would`(seed: UInt64) {
         let report = World.run(SafetyTests.found(seed, without: [.leave, .blackout]))
         #expect(report.violation == nil)
     }
 
-    /// Found by a soak: only a lost sponsor knew a joiner; and a copy of an evicted node's disk
-    /// never learned of the eviction, as it had moved or knew no current voter.
+    /// Regression tests for two bugs found in soak runs.
+    ///
+    /// A joiner was known only to its sponsor, which was lost. A copy of an evicted node's disk
+    /// never learned of the eviction, because it had a new address or knew no current voter.
     @Test(arguments: [1_003_126, 1_002_343, 1_006_836] as [UInt64])
     func `joiners and disk copies announce their address, and learn what they need`(seed: UInt64) {
         let report = World.run(SafetyTests.found(seed, without: [.leave, .blackout]))
         #expect(report.violation == nil)
     }
 
-    /// A soak's scenario without the fault kinds added since, which would change all random draws.
+    /// The scenario in which a soak run found a bug.
+    ///
+    /// Fault kinds that were added later are left out, since they would change all random draws.
     private static func found(
         _ seed: UInt64, without later: [FaultKind] = [.evict, .leave, .blackout]
     ) -> Scenario {
@@ -93,7 +103,7 @@ import Testing
         #expect(evictions >= 2)
     }
 
-    /// Nodes leave while links are cut and daemons are killed; each takes its disk with it.
+    /// Nodes leave while links are cut and daemons are killed, and the data on their disks is lost.
     @Test func `no task is lost when nodes leave under faults`() {
         var leaves = 0
         for seed in 11...60 as ClosedRange<UInt64> where seed <= 16 || leaves < 4 {
@@ -162,8 +172,8 @@ import Testing
 
     @Test(arguments: DriverMutation.allCases)
     func `a broken driver is noticed within two hundred seeds`(mutation: DriverMutation) {
-        // The bug needs a badly timed disk failure and then a crash, which one seed in twenty has.
-        // The search begins at such a seed.
+        // The bug needs a badly timed disk failure followed by a crash, which occurs in one seed in
+        // twenty. The search begins at such a seed.
         let isCaught = (31..<231 as Range<UInt64>).contains { seed in
             var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 60)
             scenario.faultKinds = [.slowdisk, .fulldisk, .crash]

@@ -10,7 +10,7 @@ import Testing
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
         (scenario.preemptionChance, scenario.deviceChance) = (1, 0.5)
         if let mutation {
-            // These bugs need no fault.
+            // These mutations show without any injected fault.
             (scenario.nodeCount, scenario.faultKinds, scenario.isSwarm) = (2, [], false)
             scenario.mutation = .node(mutation)
         }

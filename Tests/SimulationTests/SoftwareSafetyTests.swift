@@ -41,7 +41,8 @@ import Testing
             #expect(result.violation == nil)
             return try #require(result.measures[.fetched]) * 30 / Double(1 << 30)
         }
-        // Each data set can reach three more nodes.
+        // With the blind policy, each of the six data sets may be fetched by up to three more
+        // nodes.
         #expect(fetched[0] <= 1 && (6...18).contains(fetched[1].rounded()))
     }
 }

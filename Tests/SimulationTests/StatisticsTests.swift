@@ -9,7 +9,7 @@ import Testing
     @Test func `Jain's index is 1 for equal shares and 1 over n for a single one`() {
         #expect(isClose(Statistics.jain([3, 3, 3, 3]), 1))
         #expect(isClose(Statistics.jain([5, 0, 0, 0]), 0.25))
-        // The example of the report: ten users, of which six get everything alike.
+        // The example from Jain's report: six of ten users share everything equally.
         #expect(isClose(Statistics.jain([1, 1, 1, 1, 1, 1, 0, 0, 0, 0]), 0.6))
         #expect(isClose(Statistics.jain([1, 2, 3]), 36.0 / 42))
     }

@@ -7,7 +7,8 @@ import Testing
 
 /// Studies that run only the production core's stealing logic.
 @Suite struct StealingClusterTests {
-    /// A study that is run both lazily and eagerly.
+    /// A study that runs in both lazy mode and eager mode, in which every update is delivered to
+    /// every node.
     struct Setting: CustomTestStringConvertible, Sendable {
         var policy = "proportional"
         var nodes = 12
@@ -72,7 +73,8 @@ import Testing
         #expect(quick.costs.denials == eager.costs.denials)
     }
 
-    /// With free room and a backlog beyond the scan window, eager nodes scan a little more often.
+    /// The results differ slightly, because with free room and a backlog longer than the scan
+    /// window, nodes scan more often in eager mode.
     @Test(.slow) func `with a long backlog, lazy and eager runs are close`() throws {
         let setting = Setting(nodes: 20, cpus: "0.1", bursts: true)
         let study = try setting.study()
@@ -85,7 +87,8 @@ import Testing
         }
     }
 
-    /// An eagerly notified node sees another user's new backlog a little sooner.
+    /// The results differ slightly, because in eager mode a node sees another user's new backlog
+    /// sooner.
     @Test(.slow) func `with users of unequal tasks, lazy and eager runs are close`() throws {
         let setting = Setting(load: 2, users: "large(share=4,cpus=3),light")
         let study = try setting.study()
@@ -111,7 +114,8 @@ import Testing
         #expect(try eventsPerTask(1_000) < 4 * eventsPerTask(50))
     }
 
-    /// The whole core and the stealing fidelity get the same tasks, so must measure alike.
+    /// A simulation of the whole core and one of stealing alone get the same tasks, so their
+    /// measures must agree.
     @Test(.slow) func `both fidelities agree on a small cluster`() throws {
         var study = FairnessStudy(seed: 3, nodeCount: 12, taskCount: 250, load: 0.8)
         study.meanService = .seconds(2)
@@ -129,7 +133,7 @@ import Testing
         #expect(difference(.claimDelayP50) < 0.15)
         #expect(difference(.lockRequests) < 0.1)
         #expect(difference(.claimLatencyMean) < 0.1)
-        // The stealing fidelity does not count packets.
+        // The stealing-only simulation does not count packets.
         #expect(stealing.measures[.messages] == nil && whole.measures[.messages] != nil)
     }
 
@@ -157,7 +161,7 @@ import Testing
     }
 }
 
-/// Delays of pushes along the production broadcast tree.
+/// Tests the modeled delays of table updates along the production broadcast tree.
 @Suite struct NewsDelaysTests {
     @Test(.slow) func `a share changes at its origin at once, and elsewhere when the push arrives`()
     {

@@ -16,7 +16,7 @@ enum StudyCatalog {
     }()
 }
 
-/// Every study that is committed can be run and drawn.
+/// Every study file in the repository can be run and plotted.
 @Suite struct StudyCatalogTests {
     @Test(.slow, arguments: StudyCatalog.files.map(\.lastPathComponent))
     func `a committed study can be run, here at small scale`(name: String) throws {
@@ -28,7 +28,7 @@ enum StudyCatalog {
             try plan.replace(parameter, by: value)
         }
         plan.seedCount = 1
-        // The first combination and the last, each with all policies.
+        // Run only the first and the last combination of parameters, each with all policies.
         let trials = try plan.trials()
         let policies = plan.policies.count
         let chosen =
@@ -45,7 +45,7 @@ enum StudyCatalog {
         for figure in report.figures {
             #expect(!figure.plan.caption.isEmpty && !figure.drawings.isEmpty)
         }
-        // "Dominant" contains "nan".
+        // Remove the word "Dominant" before searching for "nan", which it contains.
         let html = report.html.replacingOccurrences(of: "ominant", with: "")
         #expect(!html.contains("nan") && !html.contains("inf\""))
     }

@@ -94,7 +94,7 @@ import Testing
         #expect(cut.code == 128 + SIGINT, "\(cut.said)")
         #expect(cut.said.contains("repeat the command to resume"))
         #expect(!FileManager.default.fileExists(atPath: out("cut") + "/report.html"))
-        // A power cut might have left half a line.
+        // Simulate a power cut that left half a line in the results file.
         let runs = try text(out("cut") + "/runs.jsonl")
         #expect(runs.hasSuffix("\n") && (2...11).contains(runs.split(separator: "\n").count))
         try Data((runs + runs.prefix(100)).utf8)

@@ -113,7 +113,7 @@ import Testing
         let wanted = Estimate(samples: samples, confidence: 0.95)
         #expect(abs(estimate.mean - wanted.mean) < 1e-9)
         #expect(abs(estimate.halfWidth - wanted.halfWidth) < 1e-6 * wanted.halfWidth)
-        // The baseline is 1 over itself, exactly.
+        // The baseline's ratio to itself is exactly 1.
         let same = try #require(outcome.ratio(of: .waitMean, in: outcome.cells[1]))
         #expect(same.mean == 1 && same.halfWidth == 0)
         let others = outcome.cells[1].records.compactMap { $0.measures["wait_mean"] }

@@ -14,7 +14,7 @@ import Testing
     @Test func `every task is run, and once`() {
         for result in StudyTests.results {
             #expect(result.violation == nil)
-            // The warm-up's tenth of the time is not counted.
+            // Tasks submitted in the warm-up, the first tenth of the time, are not counted.
             #expect(result.waits.count == World.countedTasks(of: StudyTests.study))
             #expect(result.waits.allSatisfy { $0 > 0 })
             #expect(result.slowdowns.allSatisfy { $0 >= 1 })
@@ -62,7 +62,8 @@ import Testing
         #expect((1...1.35).contains(result[.lockRequests]))
     }
 
-    /// Small tasks keep the nodes busy for ten minutes, and never leave all cores of one free by chance.
+    /// Small tasks keep the nodes busy for ten minutes, so no node ever has all its cores free by
+    /// chance.
     @Test func `a task that asks for a whole node waits for its turn, not for a pause`() throws {
         var study = FairnessStudy(seed: 1, nodeCount: 3, taskCount: 1_500, load: 0.85)
         study.coresPerNode = 8
@@ -70,7 +71,7 @@ import Testing
         let result = World.study(study, by: .proportional())
         #expect(result.violation == nil)
         #expect(result[.makespan] > 600)
-        // Room is kept for it after 30 s.
+        // A node starts to keep room for a large task once the task has waited 30 s.
         #expect((30...100).contains(result[.waitMax]))
         #expect(result[.waitP50] < 1)
     }
@@ -78,7 +79,8 @@ import Testing
     @Test func `in an idle cluster a claim takes as long as the lock needs`() {
         let study = FairnessStudy(seed: 2, nodeCount: 12, taskCount: 40, load: 0.02)
         let result = World.study(study, by: .proportional())
-        // Six packets of 0.35 ms each: to the node, the lock, a voter, and back.
+        // A claim takes six packets of 0.35 ms each: to the node, the lock's leader and a voter,
+        // and back.
         #expect(result[.claimDelayP50] < 0.003)
         #expect(result[.lockRequests] < 1.2)
     }

@@ -3,7 +3,8 @@ import TestSupport
 import Testing
 
 @Suite struct SwimTests {
-    /// Few nodes, for a debug build; `Scripts/test --all` compares more of them with theory.
+    /// A study with few enough nodes for a debug build; `Scripts/test --all` compares larger
+    /// clusters with theory.
     private static let study = {
         var study = SwimStudy(nodeCount: 24, seed: 3)
         study.eventCount = 2
@@ -24,7 +25,8 @@ import Testing
         var study = SwimStudy(nodeCount: 80, seed: 3)
         study.eventCount = 20
         let more = try #require(study.rows(of: .leaves).first)
-        // Fifteen nodes learn of the first leave by gossip, and none of the last.
+        // A leaving node notifies 64 members directly. That leaves fifteen nodes to learn of the
+        // first leave by gossip, and none for the last leave.
         #expect(more.theory.map { (0.04...0.05).contains($0) } == true)
         #expect(more.verdict != .missed)
     }

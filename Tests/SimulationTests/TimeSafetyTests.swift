@@ -6,7 +6,8 @@ import Testing
 
 /// Simulations with schedules, start times and wrong clocks must cover every path and mutation.
 @Suite(.slow) struct TimeSafetyTests {
-    /// Small scenarios from `seed` on; the later ones serve if traces have changed.
+    /// Small scenarios with seeds from `seed` on, of which the later ones are needed only if code
+    /// changes have altered the runs.
     private static func scenarios(from seed: UInt64, faults: [FaultKind]) -> [Scenario] {
         (seed..<seed + 60).map { seed in
             var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 12)

@@ -2,9 +2,10 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// The simulator reproduces published figures, and would not if its models were wrong.
+/// Checks that the simulator reproduces published figures, and fails to when its models are
+/// deliberately wrong.
 ///
-/// Seeds are fixed, so these either always pass or never.
+/// Seeds are fixed, so these tests are deterministic.
 @Suite struct ValidationTests {
     /// A validation case with a deliberately wrong model.
     struct Wrong: Sendable, CustomTestStringConvertible {

@@ -84,7 +84,7 @@ import Testing
         #expect(arrived.isEmpty)
         network.mendAll()
         let again = network.send(packet(9), on: 1, at: 60_000_000_000)
-        // After the connection is lost, only the new frame arrives.
+        // The old frames were lost with the connection, so only the new frame arrives.
         arrived = arrivals(&network, 1, from: again ?? 61_000_000_000)
         #expect(arrived.map(\.number) == [9])
     }

@@ -8,7 +8,7 @@ import Testing
 
     private func spec(_ command: String...) -> TaskSpec { TaskSpec(command: command) }
 
-    /// Performs commands, then all steps in their order until nothing is left to do.
+    /// Performs commands, then runs the runtime's scheduled steps in order until none are left.
     private func events(
         _ runtime: inout VirtualRuntime, _ commands: [ContainerCommand]
     ) -> [ContainerEvent] {

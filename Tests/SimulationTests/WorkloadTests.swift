@@ -11,8 +11,9 @@ import Testing
         var testDescription: String { arrivals.text }
     }
 
-    // Published: 2 for Poisson; 2s for bursts of geometric size s; for the interrupted Poisson
-    // process 2 + 2λω₁/(ω₁+ω₂)² (Kuczura 1973), here λ = 4, ω₁ = 1/5, ω₂ = 1/15.
+    // The published second moments are 2 for Poisson arrivals, and 2s for bursts of geometric size
+    // s. For the interrupted Poisson process it is 2 + 2λω₁/(ω₁+ω₂)² (Kuczura 1973), here with λ =
+    // 4, ω₁ = 1/5 and ω₂ = 1/15.
     @Test(
         .slow,
         arguments: [
@@ -59,7 +60,7 @@ import Testing
         let work = workload.tasks.map {
             Double($0.service) * Double($0.demand.cpuMillis) / 1_000
         }
-        // Five machines of 4 cores at full speed, five of 8 cores at half of it.
+        // Five machines have 4 cores at full speed, and five have 8 cores at half speed.
         let capacity = 5.0 * 4 + 5 * 8 * 0.5
         let busy = work.reduce(0, +) / (Double(workload.lastSubmission) * capacity)
         #expect(abs(busy - 0.7) < 0.04, "\(busy)")
@@ -70,7 +71,7 @@ import Testing
         try study.set("node_memory", to: "16G")
         try study.set("memory", to: "8G")
         let workload = Workload(study)
-        // Two tasks fill a machine, though it has four cores.
+        // Two tasks use all of a machine's memory, although it has four cores.
         let held = workload.tasks.reduce(0.0) { $0 + Double($1.service) } / 2
         #expect(abs(held / (10 * Double(workload.lastSubmission)) - 0.5) < 0.03)
     }
@@ -129,7 +130,7 @@ import Testing
     }
 }
 
-/// Recorded tasks are read as they were written, or refused with a line.
+/// A trace of recorded tasks is read as written, or refused with the number of the bad line.
 @Suite struct StudyTraceTests {
     @Test(.slow) func `a table gives a job per line, in the order of submission`() throws {
         let trace = try StudyTrace(

@@ -46,8 +46,10 @@ import Testing
         #expect(World.run(scenario).violation?.message.contains("answered request") == true)
     }
 
-    /// Found with `simulate run --nodes 1`: the only node released a task whose end was reported
-    /// but not closed, and never revisited it.
+    /// Regression test for a bug found with `simulate run --nodes 1`.
+    ///
+    /// The only node released a task whose attempt had ended but which was not yet closed, and
+    /// never looked at the task again.
     @Test(
         .slow,
         arguments: [
@@ -93,7 +95,7 @@ import Testing
         func violation(_ seed: UInt64, hasGuard: Bool) -> Violation? {
             var scenario = scenario(seed: seed, faults: kinds)
             scenario.safetyPhase = .seconds(20)
-            // Short tasks have ended by themselves when the lease is over.
+            // Use long tasks, since short ones would end by themselves before the lease does.
             scenario.longTaskShare = 0.6
             scenario.hasGuard = hasGuard
             return World.run(scenario).violation
@@ -196,7 +198,8 @@ import Testing
             copies += report.counts.incidents[.clone] ?? 0
             checked += report.counts.acknowledgements
         }
-        // A run's second duplicate destroys the disk of its first.
+        // More duplicates than runs, so some run covered a second duplicate, which destroys the
+        // first one's disk.
         #expect(copies > 4)
         #expect(checked > 200)
     }

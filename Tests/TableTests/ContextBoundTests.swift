@@ -132,7 +132,8 @@ import Testing
         bench.submit(1, at: 0)
         bench.close(1, at: 0)
         bench.settle(rounds: 40)
-        // The task stays: its origin has no interval yet, and the limit is reached.
+        // The task cannot be collected: its birth dot would need a new interval, and the limit on
+        // intervals is reached.
         #expect(bench.replicas[0].table.record(task(1))?.outcome != nil)
         let next = BirthDot(origin: BootID(4), sequence: 2)
         var delta = TaskDelta(id: task(2), dots: [Dot(origin: 4, sequence: 9)])

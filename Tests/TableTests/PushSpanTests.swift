@@ -57,7 +57,8 @@ import Testing
             #expect(told.count == count - 1)
             #expect(told[origin] == nil)
             #expect(told.values.allSatisfy { $0 == 1 })
-            // Each hop passes on about a quarter of its span.
+            // Each hop forwards to nodes that each cover about a quarter of its part of the ring,
+            // so the depth is logarithmic.
             #expect(depth <= (count <= 5 ? 1 : count <= 21 ? 3 : count <= 100 ? 4 : 6))
         }
     }

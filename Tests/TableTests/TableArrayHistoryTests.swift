@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// What the history's limits do with arrays and with the parents of open tasks.
+/// Tests how the history's limits treat arrays and the parents of unfinished tasks.
 @Suite struct TableArrayHistoryTests {
     enum Limit: CaseIterable { case count, lock, room, pages }
 
@@ -24,7 +24,7 @@ import Testing
         return bench
     }
 
-    /// Ends an array that keeps ten rows: nine failed chunks and a page.
+    /// Ends an array that keeps ten rows: nine failed chunks and one result page.
     private func endArray(_ number: UInt64, in bench: inout TableBench) {
         bench.submit(number, chunks: 9)
         // Results may arrive after the array's close.
@@ -59,7 +59,8 @@ import Testing
             if restarts { bench.restart(0) }
             bench.settle(rounds: 5)
         }
-        // Removing a plain task would free no page.
+        // Under the limit on result pages, plain task 1 stays, since removing it would free no
+        // page.
         #expect(kept(in: &bench) == (limit == .pages ? [1, 4, 5] : [4, 5]))
         #expect(bench.replicas[0].table.parts.total.rows == 20)
     }
@@ -115,7 +116,7 @@ import Testing
             kind: .failed, reason: OutcomeReason(String(repeating: "x", count: 432)))
         delta.close = TaskRecord.Close(outcome: outcome, time: WallTime(milliseconds: 6))
         _ = record.join(delta)
-        // Each close takes 512 bytes.
+        // Each closed record counts as 512 bytes, so 2,048 make one MiB.
         func add(mebibytes: Int) {
             for _ in 0..<mebibytes * 2_048 { table.closed.add(record, age: .zero, at: .zero) }
         }

@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// An array's summary and result pages as values, and the records derived from an array.
+/// Tests the merging of an array's summary and result pages, and the records derived from an array.
 @Suite struct TableArrayLatticeTests {
     private typealias End = (number: Int, end: ChunkEnd)
 

@@ -14,7 +14,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Nothing grows without a named bound: at each bound, and one past it.
+/// Tests each of the table's size limits, at the limit and one past it.
 @Suite struct TableBoundTests {
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
@@ -166,7 +166,7 @@ import Testing
         #expect(bench.replicas[0].table.writes.durableRevision == 0)
         #expect(bench.replicas[0].table.writes.context.isEmpty)
 
-        // A task that is collected meanwhile must be removed from the disk too.
+        // A task that is collected while writes are failing must still be removed from the disk.
         bench.step(0, .collectedElsewhere(task(7)))
         bench.now = bench.now + .seconds(2)
         bench.step(0, .deadlineReached)

@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Chunks in the table: how they get a row, and when they lose it.
+/// Tests when an array's chunks get a row in the task table, and when they lose it.
 @Suite struct TableChunkTests {
     private let array = TableBench.task(1)
     private let names = PartNames(array: TableBench.task(1))
@@ -86,7 +86,8 @@ import Testing
             bench.persistAll(0)
             bench.now = bench.now + .milliseconds(200)
             for index in 0...1 { bench.step(index, .deadlineReached) }
-            // Deliver the replicas' comparison messages, but no records.
+            // Deliver the anti-entropy messages that compare replicas, but drop those that carry
+            // records.
             while !bench.packets.isEmpty {
                 switch try? TableMessage(decoding: bench.packets[0].bytes) {
                 case .push, .records: bench.packets.removeFirst()
@@ -196,7 +197,8 @@ import Testing
         #expect(settled == [1...2, 4...4])
     }
 
-    /// Runs chunks without pause while packets and writes take a tick each, so that replicas never agree.
+    /// Runs chunks continuously, with packets and writes delayed by one tick, so that the replicas
+    /// are never in sync.
     ///
     /// - Returns: The most rows that a replica had.
     private func load(_ bench: inout TableBench, ticks: Int, chunksEach: Int) -> Int {

@@ -228,7 +228,8 @@ import Testing
         #expect(bench.isConverged && !first.unknown.isEmpty && first.births.count == 2)
     }
 
-    /// Found by fuzzing: re-encoding moved the field last, which made the record unreadable.
+    /// Regression test from fuzzing: re-encoding moved an unknown field to the end, which made the
+    /// record unreadable.
     @Test func `a field of a newer version before all known ones keeps its place`() throws {
         var frames = ByteWriter()
         frames.field(0) { $0.byte(9) }
@@ -247,7 +248,7 @@ import Testing
             let bytes = newer(tailSizeBytes: tail, fieldSizeBytes: field, fieldCount: 1)
             #expect(throws: CodecError.outOfBounds) { try TaskDelta(decoding: bytes) }
         }
-        // Of too many fields, those with the lowest tags stay.
+        // If there are too many unknown fields, those with the lowest tags are kept.
         let bytes = newer(
             tailSizeBytes: 0, fieldSizeBytes: 1, fieldCount: UnknownFields.countMax + 1)
         let kept = (try? TaskDelta(decoding: bytes))?.unknown.fields

@@ -225,7 +225,7 @@ import Testing
 
     @Test func `a member whose disk refuses writes holds up the collection for a while only`() {
         var bench = bench(seed: 10)
-        // Hours with nothing to write must not count as a stall.
+        // Hours in which there is nothing to write must not count as a stalled disk.
         pass(TableConfiguration.stallWait * 2, in: &bench, lastRefuses: false)
         bench.close(1, at: 0)
         pass(TableConfiguration.stallWait * 0.9, in: &bench, lastRefuses: true)
@@ -233,7 +233,7 @@ import Testing
         #expect(bench.stalls.isEmpty)
         pass(TableConfiguration.stallWait * 0.3, in: &bench, lastRefuses: true)
         #expect((0...1).allSatisfy { bench.replicas[$0].table.record(task(1)) == nil })
-        // Later tasks need not wait as long.
+        // The disk is now known to be stalled, so later tasks are collected without the long wait.
         bench.submit(2, at: 0)
         bench.close(2, at: 0)
         pass(.seconds(600), in: &bench, lastRefuses: true)
@@ -265,7 +265,7 @@ import Testing
         return bench
     }
 
-    /// Runs all nodes for `span`, then restarts them after a day off.
+    /// Runs all nodes for `span`, then restarts them after a day of downtime.
     private func live(_ span: Duration, in bench: inout TableBench) {
         pass(span, in: &bench, lastRefuses: false)
         bench.now = bench.now + .seconds(86_400)

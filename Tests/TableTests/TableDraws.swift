@@ -70,7 +70,7 @@ enum TableDraws {
         return (try? UnknownFields(frames: frames.bytes)) ?? UnknownFields()
     }
 
-    /// A delta of one task; without a submission, except by chance.
+    /// A random delta for one task, which only sometimes includes a submission.
     static func delta(_ generator: inout Splitmix) -> TaskDelta {
         let dots = (0..<Int.random(in: 0...2, using: &generator)).map { _ in
             Dot(
@@ -91,7 +91,7 @@ enum TableDraws {
     }
 }
 
-/// A record as a lattice, ignoring its dots, which only name changes and are not content.
+/// A record as a lattice, ignoring its dots, since they identify changes and are not content.
 struct RecordLattice: Lattice, Equatable {
     var record: TaskRecord
 

@@ -14,7 +14,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Schedules that lose data if a table trusts its causal context, and bounds that must hold.
+/// Orders of events in which a replica would lose updates if it trusted its causal context, and
+/// tests of the table's size limits.
 @Suite struct TableFaultTests {
     private func task(_ number: UInt64) -> TaskID { TableBench.task(number) }
 
@@ -38,7 +39,8 @@ import Testing
         for token in 9...100 as ClosedRange<UInt64> { bench.attempt(1, token: token, at: 0) }
         bench.persistAll(0)
         bench.packets = []
-        // Replica 1 requests its missing changes, but gets only void dots before replica 0 is lost.
+        // Replica 1 asks for the changes it lacks. Of the reply it gets only the dots without
+        // records, and then replica 0 is lost.
         let page = DotPage(set: bench.replicas[1].table.writes.context)
         bench.step(
             0,

@@ -15,7 +15,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A message's deltas are inspected together before any is joined.
+/// A replica inspects all deltas of a message together before it merges any of them.
 @Suite struct TableFirstLookTests {
     private static let sender = NodeID(Wide128(high: 0, low: 99))
 
@@ -26,7 +26,8 @@ import Testing
             restored: DurableImage(), configuration: configuration, seed: 1, at: .zero)
     }
 
-    /// Deltas in which each task is submitted and then moves through phases, as chained patches.
+    /// Deltas that submit each task and then move it through its phases, each building on the one
+    /// before.
     private static func history(_ generator: inout Splitmix) -> [TaskDelta] {
         var deltas: [TaskDelta] = []
         var sequence: UInt64 = 0

@@ -12,7 +12,8 @@ import Testing
 @testable import Table
 
 @Suite struct TableHistoryTests {
-    /// Replicas that keep ended tasks for a day, the newest three, and each for ten minutes at least.
+    /// Replicas whose history keeps ended tasks for at least ten minutes and at most a day, and
+    /// beyond ten minutes only the newest three.
     private func bench(
         count: Int = 1, _ change: (inout TableConfiguration) -> Void = { _ in }
     ) -> TableBench {
@@ -96,7 +97,8 @@ import Testing
         close(8, time: 50, at: 1, in: &bench)
         end(1...3, in: &bench)
         let left = kept(after: 600, in: &bench)
-        // Whichever time the join keeps, both nodes must rank the task by it.
+        // The merge may keep either close time, but both nodes must order the history by the one it
+        // keeps.
         let isNewest =
             bench.replicas[0].table.record(TableBench.task(8))?.closed?.milliseconds == 50
         #expect(left == (isNewest ? [2, 3, 8, 9] : [1, 2, 3, 9]))

@@ -15,11 +15,12 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A whole table as a lattice: tasks and collected births, joined by the messages of replicas.
+/// A whole table as a lattice of tasks and collected birth dots, merged through the replicas' real
+/// messages.
 struct TableLattice: Lattice, Equatable {
     enum Step {
         case delta(TaskDelta)
-        /// The task's birth was collected somewhere.
+        /// Some replica has collected the task.
         case collected(TaskID)
     }
 
@@ -49,7 +50,7 @@ struct TableLattice: Lattice, Equatable {
     static func draw(_ generator: inout Splitmix) -> Step {
         var delta = TableDraws.delta(&generator)
         if Int.random(in: 0..<6, using: &generator) == 0 { return .collected(delta.id) }
-        // The content of a submission is fixed, and so is its birth.
+        // Give every submission of a task the same content and the same birth dot.
         delta.births = []
         delta.submission = TaskRecord.Submission(
             birth: birth(of: delta.id), spec: TaskSpec(command: ["run"]),
@@ -213,7 +214,8 @@ struct TableLattice: Lattice, Equatable {
         #expect(prints.count == Set(relatives + drawn).count)
     }
 
-    /// Fingerprints are compared across machine architectures.
+    /// Nodes with different CPU architectures compare fingerprints, so the value must not depend on
+    /// the machine.
     @Test func `a row's fingerprint is the same everywhere`() {
         var row = AttemptRow(
             token: FencingToken(generation: 1, index: 2), session: SessionID(3),

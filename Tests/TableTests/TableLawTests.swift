@@ -203,7 +203,8 @@ import Testing
             }
             _ = TableLawTests.deliver(answer, to: &right)
         }
-        // Replica 3 has heard everything, in the order in which it happened.
+        // Sync the other way too. Both replicas must then equal replica 3, which got every delta in
+        // order.
         let reply = TableMessage.context(DotPage(set: left.table.writes.context), wantsReply: false)
         for answer in TableLawTests.deliver(reply.encoded, to: &right) {
             _ = TableLawTests.deliver(answer, to: &left)

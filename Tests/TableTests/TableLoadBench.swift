@@ -11,8 +11,8 @@ import NodeInspection
 @testable import Scheduling
 @testable import Table
 
-/// Replicas in virtual time: links that take time, lose datagrams and carry only so much, and disks
-/// that answer late.
+/// Table replicas in virtual time, with slow disks, and links that have latency, packet loss and
+/// limited bandwidth.
 struct TableLoadBench {
     struct Link {
         var delay: Duration = .milliseconds(1)
@@ -21,7 +21,7 @@ struct TableLoadBench {
         var sizeBytesPerSecond = 125_000_000
         /// The link's buffer size; packets beyond it are dropped.
         var queueSizeBytesMax = 8 << 20
-        /// When all that was sent will have arrived.
+        /// The time at which everything sent on this link will have arrived.
         var idle = Instant.zero
     }
 
@@ -40,7 +40,7 @@ struct TableLoadBench {
     private var random: SeededGenerator
     /// For each queue, its peak length on any node, and its limit.
     private(set) var highWater: [String: (count: Int, countMax: Int)] = [:]
-    /// The most bytes that were ever under way on a link.
+    /// The most bytes that were ever in flight on one link.
     private(set) var linkSizeBytesMax = 0
     /// The number of packets dropped because a link was full.
     private(set) var overflows = 0

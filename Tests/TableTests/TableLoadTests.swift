@@ -22,8 +22,8 @@ import Testing
 
     private func id(_ number: Int) -> TaskID { TableBench.task(UInt64(number)) }
 
-    /// Submits in portions of ten, each at the next node; a third of the tasks are claimed and ended
-    /// a while later.
+    /// Submits tasks in batches of ten, to each node in turn, and claims and ends a third of them a
+    /// while later.
     private func load(_ bench: inout TableLoadBench, seconds: Int) {
         let portion = 10
         let portions = seconds * TableLoadTests.perSecond / portion
@@ -98,7 +98,8 @@ import Testing
         let configuration = TableConfiguration(retention: .seconds(3_600))
         var bench = TableLoadBench(seed: 2, count: 5, configuration: configuration)
         for other in 0..<4 {
-            // Streams break down with the link, too.
+            // Cut node 4 off with link buffers of size zero, which drop stream data as well as
+            // datagrams.
             for (from, to) in [(other, 4), (4, other)] {
                 bench.links[from][to].queueSizeBytesMax = 0
             }
@@ -135,7 +136,7 @@ import Testing
         load(&bench, seconds: 10)
         bench.run(for: .seconds(120))
         #expect(bench.isConverged)
-        // All tasks together are a megabyte and a half.
+        // The data in flight must not much exceed the size of all tasks together, which is 1.5 MB.
         #expect(bench.linkSizeBytesMax <= 2 << 20)
     }
 
@@ -181,7 +182,8 @@ import Testing
         for _ in 0..<8 {
             supply.begin(last, at: now)
             #expect(!isAllowed(page(), after: wait - .nanoseconds(1)))
-            // A page that covers other dots does not show whether the last one arrived.
+            // The peer's context page for another range of dots does not show that the last dot
+            // sent has arrived.
             #expect(!isAllowed(page(Dot(origin: 9, sequence: 0)), after: .zero))
             #expect(isAllowed(page(), after: .nanoseconds(1)))
             wait = min(wait * 2, SupplyUnderWay.waitMax)

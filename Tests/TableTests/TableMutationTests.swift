@@ -12,7 +12,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Known data-loss bugs of other replicated tables, put back one by one: each must be noticed.
+/// Reintroduces known data-loss bugs of other replicated tables one at a time, and checks that each
+/// is caught.
 @Suite struct TableMutationTests {
     @Test(arguments: TableMutation.allCases)
     func `a known bug is noticed in its schedule, and without it nothing goes wrong`(
@@ -90,7 +91,8 @@ import Testing
             ? nil : "parts outlive their array"
     }
 
-    /// The first of two changes is lost, and the context must not claim it.
+    /// The first of two changes is lost on the way, so the receiver's causal context must not
+    /// include it.
     private func lostPush(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.persistAll(0)
@@ -106,7 +108,7 @@ import Testing
         return isClaimed ? "a change is claimed that was lost" : nil
     }
 
-    /// Rows vanish from a disk, the context stays.
+    /// A disk loses its task rows, but keeps the causal context that lists them.
     private func lostRows(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.settle(rounds: 3)
@@ -149,7 +151,7 @@ import Testing
         return isThere ? nil : "a task is taken for another"
     }
 
-    /// A second attempt's row is lost, but its later update arrives.
+    /// The push of a second attempt's row is lost, but a later update of that row arrives.
     private func lostRow(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.attempt(1, token: 4, at: 0)
@@ -169,7 +171,7 @@ import Testing
         return first?.phase == .running ? nil : "an attempt has another one's end"
     }
 
-    /// An older full state arrives after a change.
+    /// An older copy of a whole record arrives after a newer change.
     private func lateState(_ bench: inout TableBench) -> String? {
         bench.submit(1, at: 0)
         bench.persistAll(0)

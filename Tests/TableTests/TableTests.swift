@@ -25,7 +25,8 @@ import Testing
                 wall: WallTime(milliseconds: Int64(number)), wantedCopies: 2))
     }
 
-    /// Found with `simulate run --seed 16`: the node's deadline stayed in the past, so it spun.
+    /// Regression test for a bug found with `simulate run --seed 16`, in which the node's deadline
+    /// stayed in the past, so that the node spun.
     @Test func `a change whose task goes before it is pushed leaves nothing due`() throws {
         var bench = TableBench(seed: 1, count: 2)
         submit(1, at: 0, in: &bench)
