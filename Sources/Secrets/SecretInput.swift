@@ -5,7 +5,7 @@ import Glibc
 package enum SecretInput {
     /// Why no secret could be read; nothing was changed.
     package struct Failure: Error {
-        /// The subject, the cause, and what to do; never includes the input.
+        /// The error text: what failed, why, and what to do; never includes the input.
         package let message: String
 
         init(_ message: String) { self.message = message }
@@ -88,7 +88,7 @@ package enum SecretInput {
             guard bytes.count <= sizeBytesMax else { return nil }
             bytes.append(byte)
         }
-        // In little-endian UTF-16 a NUL byte completes the line feed.
+        // UTF-16LE encodes a line feed as 0A 00, so append the unread NUL.
         let isWide = bytes.starts(with: [0xFF, 0xFE]) || bytes.dropFirst().first == 0
         if isWide, bytes.last == 0x0A { bytes.append(0) }
         return try? TextFile(bytes: bytes)

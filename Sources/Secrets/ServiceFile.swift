@@ -46,7 +46,7 @@ package struct ServiceFile: Sendable {
     /// The service's data directory.
     package var dataDirectory: String { path(for: "data-dir") ?? Self.usualDirectory }
 
-    /// The running service's data directory, which may differ from the file's newer setting.
+    /// The data directory that the running service uses, even if the file has changed since.
     package func runningDirectory(usual: String = ServiceFile.usualDirectory) -> String {
         let chosen = path(for: "data-dir") ?? usual
         return [chosen, usual].first { access("\($0)/api.sock", F_OK) == 0 } ?? chosen

@@ -14,7 +14,7 @@ package struct TextFile: Sendable {
         /// The file holds NUL characters, or broken UTF-16 or UTF-32.
         case notText
 
-        /// What follows the file's name in a message.
+        /// The cause, worded to follow the file's name in an error message.
         package var description: String {
             switch self {
             case .unreadable(let code): "can't be read (\(String(cString: strerror(code))))"

@@ -77,7 +77,7 @@ package struct TextLineReader: Sendable {
         return line
     }
 
-    /// Converts the whole characters so far to UTF-8, up to the first broken one.
+    /// Converts the buffered characters to UTF-8, up to the first invalid one.
     private mutating func decode(isLast: Bool) -> (text: [UInt8], isBroken: Bool) {
         let encoding = encoding ?? detectEncoding()
         self.encoding = encoding

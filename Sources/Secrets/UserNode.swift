@@ -4,11 +4,11 @@ import Glibc
 package struct UserNode: Sendable {
     /// The folder of the programs that `client cluster up` has copied.
     package let programs: String
-    /// The data directory of the first node that was started by hand.
+    /// The default data directory, unless `hostDirectory` exists.
     package let usualDirectory: String
     private let host: HostIdentity
 
-    /// The node of the user whose environment this is.
+    /// Derives the paths from `HOME`.
     package init(_ environment: [String: String], host: HostIdentity = HostIdentity()) {
         let home = environment["HOME"] ?? "/"
         (programs, usualDirectory) = ("\(home)/.local/lib/magpie", "\(home)/.local/share/magpie")
@@ -24,7 +24,7 @@ package struct UserNode: Sendable {
     /// The rootless node's equivalent of `/etc/default/magpie`.
     package var optionsFile: String { "\(programs)/hosts/\(host.name)/options" }
 
-    /// The default data directory.
+    /// The data directory from the options file, or else the default.
     package var dataDirectory: String {
         ServiceFile(path: optionsFile).path(for: "data-dir")
             ?? (access(hostDirectory, F_OK) == 0 ? hostDirectory : usualDirectory)

@@ -1,6 +1,6 @@
-/// Extracts a value from the quotes and the comment that people write around it.
+/// Strips the quotes and trailing comment from a value in a text file.
 package enum WrittenValue {
-    /// Word processors replace straight quotes with curly ones.
+    /// Each opening quote's closing quote; word processors write curly ones.
     private static let closingQuotes: [Unicode.Scalar: Unicode.Scalar] = [
         "\"": "\"", "'": "'", "\u{201C}": "\u{201D}", "\u{2018}": "\u{2019}",
     ]

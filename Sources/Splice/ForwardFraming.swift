@@ -28,7 +28,7 @@ final class ForwardFraming: ChannelDuplexHandler {
     /// Whether the input's EOF was forwarded, or the connection broke without one.
     private var isInputOver = false
 
-    /// `delivered` is called once all of the other side's data and its EOF are in the kernel.
+    /// Calls `delivered` once all remote data and its EOF are written to the TCP socket.
     init(delivered: @escaping () -> Void = {}) {
         self.delivered = delivered
     }
@@ -52,7 +52,7 @@ final class ForwardFraming: ChannelDuplexHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        // After a half-close, NIO reports the input's EOF only as `channelInactive`.
+        // Once our output is closed, NIO reports the peer's EOF only as `channelInactive`.
         if case .ended = output { endInput(context) }
         context.fireChannelInactive()
     }

@@ -14,7 +14,7 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// The bytes that the partner connection has read.
     package typealias OutboundOut = ByteBuffer
 
-    /// The most that is read at once, and that may wait to be written before reading stops.
+    /// The size limit of one read, and of the write buffer before reading pauses.
     package static let bufferSizeBytesMax = 256 << 10
 
     /// Disables timeouts for idle or stalled connections; keep-alive detects dead peers.
@@ -23,7 +23,7 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
         (TCP_KEEPCNT, 3),
     ]
 
-    /// `nil` once nothing more arrives on the connection.
+    /// The channel's context; `nil` once its input has ended.
     private var context: ChannelHandlerContext?
     private var partner: SpliceEnd?
     /// The bytes that arrived before `join`.

@@ -1,10 +1,9 @@
 package import Model
 
-/// The members in a ring, sorted by ID and rotated for each task; the nodes at the front are the
-/// task's first candidates.
+/// Orders the members for claiming a task: a ring sorted by ID, rotated for each task.
 ///
-/// Members agree on it without messages, as far as they know the same members, and every member is
-/// the first candidate of as many tasks as any other.
+/// Nodes with the same member list agree on the order without messages, and each member comes first
+/// equally often.
 package struct CandidateRing: Hashable, Sendable {
     /// How many members there are, this node included; 1 or more.
     package private(set) var count = 1
@@ -46,7 +45,7 @@ package struct CandidateRing: Hashable, Sendable {
         return Int(generator.next() % UInt64(count))
     }
 
-    /// A fraction in 0 ..< 1 that is spread evenly over nodes and tasks.
+    /// A pseudo-random fraction in 0 ..< 1, hashed from the node and the task.
     package static func place(of node: NodeID, for task: TaskID) -> Double {
         var generator = SeededGenerator(
             seed: node.value.high ^ node.value.low &* 0x9E37_79B9_7F4A_7C15

@@ -23,8 +23,7 @@ package enum RestartBackoff {
         return delay(doublings: max(0, Int(count.used) - 1))
     }
 
-    /// The restart backoff, computed from the table so that other nodes need not ask the lock
-    /// early.
+    /// The restart backoff, computed from the table, so that nodes don't ask the lock too early.
     package static func delay(before record: TaskRecord) -> Duration {
         guard record.state == .queued, let attempt = record.latestAttempt,
             attempt.phase == .failed || attempt.phase == .complete, let ended = attempt.ended
@@ -34,7 +33,7 @@ package enum RestartBackoff {
 
     /// The wait after a container could not be created, which does not count as an attempt.
     ///
-    /// It doubles with each such failure directly before this one, on any node.
+    /// It doubles with each consecutive such failure, on any node.
     package static func delay(afterFailedCreation token: FencingToken, of record: TaskRecord?)
         -> Duration
     {

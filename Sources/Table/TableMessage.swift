@@ -13,14 +13,16 @@ enum TableMessage: Sendable {
     case same(context: UInt64)
     /// The bucket fingerprints of a dot set that is too large for one page.
     case buckets(TableSet, [UInt64])
-    /// Part of the sender's context; requests missing records and, if `wantsReply`, a page back.
+    /// Part of the sender's causal context, as a request for the records that it lacks.
+    ///
+    /// If `wantsReply`, the receiver also replies with its own context.
     case context(DotPage, wantsReply: Bool)
     /// The records and obsolete dots that the receiver lacks. If `isMore`, the receiver asks again
     /// once these are on its disk.
     case records(TableDeltas, voids: [VoidDots], isMore: Bool)
     /// The submission dots of collected tasks; `wantsReply` requests the receiver's.
     case collected(DotPage, wantsReply: Bool)
-    /// Parts of the table, to find records that differ.
+    /// Fingerprints of ID ranges, to find records that differ.
     case ranges([TableRange])
 
     /// Requests these tasks' whole records, because pushed deltas could not be applied.

@@ -1,6 +1,6 @@
 import Model
 
-/// Bugs from this and other replicated tables, which tests reintroduce and must catch.
+/// Known bugs of this and other replicated tables; tests enable them and must catch them.
 package enum TableMutation: String, MutationSwitch {
     /// A context marks all dots below its highest as seen, though a message was truncated or lost
     /// (delta_crdt_ex#65).

@@ -3,8 +3,9 @@ package import Model
 
 /// One node's copy of the task table; routes between its storage, eager push and repair.
 ///
-/// Causal contexts only avoid resending, and never imply deletion; comparing record fingerprints
-/// finds anything that they miss. A dot enters the context once its change is on disk.
+/// Causal contexts serve only to avoid resending, never to infer deletions. Comparing record
+/// fingerprints finds any remaining differences. A dot enters the context once its change is on
+/// disk.
 ///
 /// Source: Almeida et al. 2018 for deltas; Enes et al. (arXiv 1803.02750) for forwarding only what
 /// changed the local state; Meyer 2023 for comparing ranges (`Docs/Internals/Decisions/0008`).
@@ -29,7 +30,7 @@ package struct TableReplica: Sendable {
         io = TableIO(node: node, configuration: configuration, random: random, now: now)
     }
 
-    /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
+    /// Handles one event, and emits its effects in the order in which to perform them.
     package mutating func handle(
         _ event: TableEvent, at now: Instant, emit: (TableEffect) -> Void
     ) {
@@ -58,7 +59,7 @@ package struct TableReplica: Sendable {
     /// Whether the node is leaving, and checking that peers have its tasks.
     package var isHandingOver: Bool { handover != nil }
 
-    /// How many tasks that were unfinished when the leave began may be on no other disk.
+    /// While leaving, how many unfinished tasks may exist only on this node's disk.
     package var unsharedCount: Int { handover?.rest.count ?? 0 }
 
     // MARK: Routing

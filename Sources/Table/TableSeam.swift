@@ -4,7 +4,7 @@ package import Model
 package enum TableEvent: Sendable {
     /// Accept a new task; `stored` reports its copies.
     case submit(TaskSpec, id: TaskID, wall: WallTime, wantedCopies: Int)
-    /// A known task is submitted once more: report how many disks hold it.
+    /// A known task was resubmitted: report how many disks hold it.
     case secure(TaskID, wantedCopies: Int)
     /// Set a task's cancel flag.
     case cancel(TaskID)
@@ -14,7 +14,7 @@ package enum TableEvent: Sendable {
     case writeAttempt(TaskID, AttemptRow)
     /// Record the final result that the lock committed.
     case close(TaskID, TaskOutcome, token: FencingToken?, wall: WallTime)
-    /// Join an attempt's row into a chunk, which gets a record if it has none and was not collected.
+    /// Merge an attempt's row into a chunk, creating its record unless it was collected.
     case writeChunkAttempt(ChunkID, AttemptRow)
     /// Record the final result that the lock committed for a chunk, which may have no record.
     case closeChunk(ChunkID, TaskOutcome, token: FencingToken?, wall: WallTime)
@@ -22,15 +22,15 @@ package enum TableEvent: Sendable {
     indirect case writeCheckpoints(TaskID, CheckpointRegister)
     /// Join a set-aside checkpoint or a checkpoint remark into a task's record.
     indirect case writeCheckpointExtras(TaskID, CheckpointExtras)
-    /// Join a roster into a task's record, and give its ranks their records.
+    /// Merge a roster into a task's record, and create its ranks' records.
     indirect case writeRoster(TaskID, Roster)
-    /// Note that this node keeps an attempt's folder, or has ceased to.
+    /// Record that this node keeps, or has removed, an attempt's folder.
     indirect case writeKeptFolder(TaskID, KeptFolders.Entry)
     /// Mark results as fetched, discarded, outdated or removed.
     indirect case markResults(ResultMarking, wall: WallTime)
     /// Add the results of an array's closed chunks to its summary and pages.
     case fold(TaskID)
-    /// Give a schedule's run its record, or pause or resume a schedule.
+    /// Create a scheduled run's record, or pause or resume a schedule.
     indirect case schedule(ScheduleWrite)
     /// The lock reports the task as collected: drop it, with all its known submission dots.
     case collectedElsewhere(TaskID)
@@ -42,13 +42,13 @@ package enum TableEvent: Sendable {
     case peers([NodeID])
     /// The node is leaving: check that peers have all unfinished tasks.
     case handOver
-    /// The node does not leave after all.
+    /// The node has aborted its leave.
     case stay
-    /// The write that the ticket names is on disk.
+    /// This ticket's write is on disk.
     case persisted(TableTicket)
-    /// The write that the ticket names did not happen.
+    /// This ticket's write failed.
     case persistFailed(TableTicket)
-    /// The time that `nextDeadline` named has come.
+    /// `nextDeadline` has passed.
     case deadlineReached
 }
 
@@ -58,13 +58,13 @@ package enum TableEffect: Sendable {
     case send([UInt8], to: NodeID, via: Channel)
     /// Write to disk, then answer `persisted` or `persistFailed`.
     case persist([DurableWrite], TableTicket)
-    /// A task's record has grown, or is gone.
+    /// A task's record changed or was removed.
     case changed(TaskID)
     /// This many disks are known to hold the submission.
     case stored(TaskID, copies: Int)
     /// This node's own change of the task is on its disk.
     case storedLocally(TaskID)
-    /// The disk refused this node's own change of the task; it is held in memory, and tried again.
+    /// Writing a local change of the task failed; it stays in memory and is retried.
     case refusedLocally(TaskID)
     /// The submission could not be written, and was rejected.
     case submitFailed(TaskID, reason: String)
@@ -110,7 +110,7 @@ package struct TableConfiguration: Hashable, Sendable {
     package var history = HistoryLimits()
     /// How often to compare digests with a random peer, unless probes carry them.
     package var repairInterval: Duration = .seconds(1)
-    /// How long changes gather after the last push before they are pushed together.
+    /// The minimum time between pushes; changes in between are batched.
     package var pushInterval: Duration = .milliseconds(2)
     /// How often to check for under-replicated submissions; each is pushed again at its 2nd, 4th
     /// and 8th check.
@@ -118,18 +118,19 @@ package struct TableConfiguration: Hashable, Sendable {
     /// The most checks for missing copies of a submission; then anti-entropy takes over.
     var looksMax = 8
 
-    /// How often ranges are compared with a random peer, whatever the contexts say.
+    /// How often to compare ranges with a random peer, even if the contexts match.
     package var rangesInterval: Duration = .seconds(30)
-    /// How long a lagging peer may persist nothing before collection stops waiting for it; far
-    /// longer than the time between two nodes' comparisons in a cluster of a thousand.
+    /// How long a lagging peer may persist nothing before collection stops waiting for it.
+    ///
+    /// It is far longer than any two nodes go without comparing tables, even among 1,000 nodes.
     package static let stallWait: Duration = .seconds(3_600)
     /// The most tasks in the table: submissions are refused at this count, and tasks from peers at
     /// 25% above it.
     var tasksMax = 1_000_000
     /// The most intervals in the causal context, and in the set of collected dots.
     ///
-    /// Each process instance adds one to each, and gaps close over time, so only forged dots reach
-    /// the limit. A full context omits dots, which peers then resend; a full collected set stops
+    /// Each daemon start adds one interval, and gaps close over time, so only forged dots reach the
+    /// limit. A full context omits dots, which peers then resend; a full collected set stops
     /// collection.
     package var intervalsMax = 1 << 20
 
@@ -144,25 +145,26 @@ package struct TableConfiguration: Hashable, Sendable {
     static let hopsMax: UInt8 = 6
     /// About how many bytes of deltas one message carries.
     static let messageSizeBytesMax = 512 << 10
-    /// The most messages in answer to one page; the peer asks for more.
+    /// The most messages in reply to one `DotPage`; the peer then asks for the rest.
     static let repairMessagesMax = 8
     /// The most pages sent at once.
     static let pagesAtOnceMax = 16
     /// The most buckets of a large set that are compared at once.
     static let bucketsAtOnceMax = 16
-    /// The most pushes awaiting acknowledgement; older ones count only if they are resent.
+    /// The most pushes awaiting an ack; acks for older pushes are ignored.
     static let acksMax = 16_384
     /// The most submissions that are pushed again at once.
     static let resentAtOnceMax = 4_096
-    /// Extra peers sent a submission beyond its missing copies, in case some have just failed.
+    /// How many spare peers also get a submission, in case some have just failed.
     static let copiesToSpare = 3
-    /// The byte budget per `resendInterval` for replicating submissions, across all peers, not
-    /// counting each change's first push; the rest waits.
+    /// The byte budget per `resendInterval` for extra copies of submissions, across all peers.
+    ///
+    /// A change's first push does not count. Copies over the budget wait.
     static let copiesSizeBytesMax = 4 << 20
     /// The largest payload that is sent as one datagram.
     static let datagramSizeBytesMax = 1_100
 
-    /// What a later version would add to a submission and its record, for simulations of upgrades.
+    /// Dummy bytes that upgrade simulations add to submissions as a later version's fields.
     package var newerFields: [UInt8] = []
     /// A deliberate bug that tests must detect.
     package var mutation: TableMutation?

@@ -30,7 +30,8 @@ import Testing
 
         cluster.tell(0, .container(id, .exited(ExitStatus(code: 0))))
         #expect(cluster.drain(0, .status)?.step == .results)
-        // The only other copy is on a node that may be switched off as well.
+        // Choose a tree whose second copy goes to node 1 first; that node may be switched off as
+        // well.
         var outputs = AttemptOutputs()
         let peers = try [1, 2].map { try cluster.node($0) { $0.id } }
         let tree = try #require(
@@ -39,7 +40,8 @@ import Testing
             })
         outputs.files = tree
         cluster.store(outputs, of: id, on: 0)
-        // A drained node may be stopped at once, and its peers still know the reason.
+        // Continue as soon as the drain completes: the node may be stopped from then on, so its
+        // peers must already have everything.
         let polls = (0..<5_000).first { _ in
             cluster.run(for: .milliseconds(2))
             return cluster.drain(0, .status)?.drain?.isComplete == true
@@ -82,7 +84,7 @@ import Testing
         cluster.run(for: .seconds(5))
         let lost = try cluster.status(kept.task, at: 0)
         #expect(lost.state == .lost && lost.reason == AttemptReason.nodeDrained)
-        // The move was no failure: the one retry is still there.
+        // Being moved by the drain did not use up the task's one retry.
         cluster.drain(1, .resume)
         cluster.run(for: .seconds(3))
         try cluster.finish(task, code: 1)

@@ -37,7 +37,8 @@ import Testing
         }
         #expect(refusal.code == .storage)
         #expect(pair.stopReason != nil)
-        // No writes follow, even as time passes and the bootstrap node sends messages.
+        // The joiner writes nothing more, even as time passes and the bootstrap node sends
+        // messages.
         #expect(pair.unwritten.isEmpty)
         pair.run(for: .seconds(30))
         #expect(pair.unwritten.isEmpty)
@@ -75,7 +76,7 @@ import Testing
         if case .refused(let refused)? = pair.answer { refusal = refused.message }
         let isRefused = refusal?.hasPrefix("node node0 is the lock's only voter") == true
         #expect(isRefused == isPermanentNonVoter)
-        // An eligible node becomes a voter first.
+        // If the second node may vote, the reply waits until that node has become a voter.
         #expect((pair.answer == nil) != isPermanentNonVoter)
     }
 

@@ -27,7 +27,7 @@ import Testing
             return
         }
         #expect(rig.keysKept.isEmpty, "a start under it would be somebody else")
-        // On a repeated request, the driver finds the same unsaved key.
+        // A repeated request gets the same key from the driver, and that key is still not saved.
         let early = rig.ask(.rotateKey(Self.next))
         #expect(rig.refusal(of: early)?.code == .unavailable)
 

@@ -38,7 +38,8 @@ import Testing
         pair.nodes[node].executor.supervisor.claims().first { $0.task == task }
     }
 
-    /// The bootstrap node, the only voter, is full, and the second node runs a task.
+    /// Makes two busy nodes: the bootstrap node (the only voter) is full, and the second runs a
+    /// task.
     private func busyPair(_ onPartition: PartitionPolicy) throws -> JoiningPair {
         var pair = try JoiningPair.working { index, configuration in
             configuration.profile = .local
@@ -55,8 +56,9 @@ import Testing
         return pair
     }
 
-    /// The node's session ends before its release can be delivered; the lock would then accept the
-    /// release only from a later session.
+    /// The leaving node's session expires before its release of the task reaches the lock.
+    ///
+    /// The lock then accepts that release only from a new session of the node.
     @Test(.slow, arguments: [PartitionPolicy.wait, .rerun])
     func `a task released during a partition runs elsewhere once its node has left`(
         onPartition: PartitionPolicy

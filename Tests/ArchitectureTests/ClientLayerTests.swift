@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// What the compiler cannot enforce between the client's targets.
+/// Checks the layering rules between the client's targets that the compiler cannot enforce.
 @Suite struct ClientLayerTests {
     @Test(
         arguments: [

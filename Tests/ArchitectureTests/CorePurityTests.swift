@@ -1,6 +1,6 @@
 import Testing
 
-/// What a core target may import, besides the standard library that is always there.
+/// A core target, and the modules that it may import besides the standard library.
 struct CoreTarget: Sendable, CustomTestStringConvertible {
     let name: String
     let mayImport: Set<String>

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// The daemon serves only the dashboard's files that are listed for the linker.
+/// Checks that every dashboard file is listed in `dashboard.c`; the daemon serves no others.
 @Suite struct DashboardFileTests {
     @Test func `every file of the dashboard is embedded under its own name`() throws {
         let sources = SourceTree.root.path + "/Sources"

@@ -49,18 +49,19 @@ import Testing
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
         "WorkerRecord", "WorkerRecord.Loss", "StartRecord",
-        // The client's own description of its options.
+        // These types decode the client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",
         // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
         "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
         "OCIConfiguration.ArgumentCondition",
-        // Between the client and the agent that it has copied to the user's own host.
+        // Only the client and its own agent, copied to the user's host, exchange these types.
         "BuildStamp", "HostRequest", "HostEntry", "HostReply", "HostReport",
     ]
 
-    /// Maps each file that parses bytes to its fuzzed decoder; empty if it reads only what this
-    /// node's own programs wrote.
+    /// Maps each source file that parses bytes to the fuzzed decoder that covers it.
+    ///
+    /// The value is empty if the file reads only what this node's own programs wrote.
     private static let covered: [String: String] = [
         "Client/ClusterEvents": "EventGap.self",
         "Client/Connection": "SubmitReply.self",

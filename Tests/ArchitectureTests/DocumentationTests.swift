@@ -1,6 +1,6 @@
 import Testing
 
-/// The linter asks documentation of `public` declarations only; most of ours are `package`.
+/// Requires doc comments on `package` declarations; the linter checks only `public` ones.
 @Suite struct DocumentationTests {
     @Test(arguments: ["Sources", "Simulations"])
     func `every declaration that another target can see is documented`(folder: String) {

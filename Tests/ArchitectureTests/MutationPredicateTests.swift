@@ -1,6 +1,6 @@
 import Testing
 
-/// A mutation that bypassed `isOn` would stay in shipped programs.
+/// Checks that mutations are tested only through `isOn`, which disables them in shipped programs.
 @Suite struct MutationPredicateTests {
     @Test func `every branch for a mutation goes through the one predicate`() {
         let comparison = /[mM]utation\??\s*[!=]=\s*\.|(switch|case .* =) [\w.]*[mM]utation\b/

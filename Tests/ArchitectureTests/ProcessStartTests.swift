@@ -1,6 +1,6 @@
 import Testing
 
-/// Only `Invocation` may start processes: it knows what a child must not inherit.
+/// Only `Invocation` may start processes, because it controls what a child process inherits.
 @Suite struct ProcessStartTests {
     @Test func `only the system module starts a process`() {
         for file in SourceTree.files(below: "Sources")

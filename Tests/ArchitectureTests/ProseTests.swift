@@ -3,7 +3,7 @@ import Testing
 
 /// No code parses message text: causes are enum cases, and errors have codes.
 @Suite struct ProseTests {
-    /// The only folder that may parse messages, those of released versions.
+    /// The only folder that may parse message text, for compatibility with released versions.
     private static let readers = "Sources/Model/Compatibility/"
 
     /// A prefilter for lines, because regular expressions are slow.
@@ -18,7 +18,7 @@ import Testing
     }
 
     @Test func `only the folder for compatibility looks into reasons and messages`() {
-        // The runner has to read what runtimes and image tools print.
+        // The runner is exempt: it must parse the output of container runtimes and image tools.
         for file in SourceTree.files(below: "Sources")
         where !file.path.hasPrefix(Self.readers) && !file.path.hasPrefix("Sources/Runner/") {
             for line in file.lines where Self.starts.contains(where: line.contains) {

@@ -58,7 +58,7 @@ enum FunctionScan {
         return found
     }
 
-    /// A protocol requirement has no body: the next brace is not its own.
+    /// Whether the declaration at the start of `lines` has a body; a protocol requirement has none.
     private static func bodyBegins(in lines: ArraySlice<String>, indent: String) -> Bool {
         for line in lines {
             if line.hasSuffix("{") { return true }

@@ -35,7 +35,7 @@ struct SourceFile: Sendable, CustomTestStringConvertible {
 
 /// The repository's Swift sources, read once.
 enum SourceTree {
-    /// The checkout; the scripts compile this file through a link.
+    /// The repository's root; symlinks are resolved, because scripts compile this file through one.
     static let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 

@@ -1,6 +1,6 @@
 import Testing
 
-/// Tests run in parallel, so each one's time limit includes the work of all.
+/// Checks the tests' time limits, which must be long because all tests share the CPU in parallel.
 @Suite struct TimeLimitTests {
     private static let minutesMin = 30
 

@@ -4,7 +4,7 @@ import Testing
 
 @testable import CRDT
 
-/// The laws of joins over seeded random values; a counterexample is shrunk to few steps.
+/// Checks the lattice laws on seeded random values, and shrinks any counterexample.
 @Suite struct LatticeTests {
     typealias Interval = (origin: UInt64, interval: ClosedRange<UInt64>)
 
@@ -104,7 +104,8 @@ import Testing
                 let expected = left.contains(dot) && !right.contains(dot)
                 #expect(difference.contains(dot) == expected, "seed \(seed), \(dot)")
             }
-            // Minimal: what is joined back is what was missing, in no more pieces than needed.
+            // Adding the difference to `right` gives the union, and the difference has no needless
+            // splits.
             var union = right
             union.join(difference)
             var whole = right

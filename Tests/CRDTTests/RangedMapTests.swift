@@ -68,7 +68,7 @@ import Testing
         var generator = Splitmix(state: seed)
         var map = RangedMap<Int, Word>(chunkCountMax: Int.random(in: 2...9, using: &generator))
         var guesses = RangedMap<Int, Word>.Guesses()
-        // With few hashes, or only one, colliding keys must still be found.
+        // Some seeds allow only five hash values, or one, to test lookups with colliding keys.
         let hashesCount = [.max, 5, 1][Int(seed % 3)] as UInt64
         for _ in 0..<100 {
             for _ in 0..<Int.random(in: 0..<6, using: &generator) {

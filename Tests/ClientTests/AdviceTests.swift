@@ -11,7 +11,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// What the client says to people who type what they know from other tools.
+/// The client's hints for users who type commands or flags from other tools.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct AdviceTests {
     @Test(arguments: [
         ("--mem 4G", "use --memory 4G"), ("--mem=4000", "use --memory 4000M"),

@@ -12,7 +12,7 @@ import TreeFixtures
 @testable import Submission
 @testable import Workspace
 
-/// What `--checkpoint` takes, and what a task gets of the local folders that it names.
+/// The values that `--checkpoint` accepts, and which local files in those folders reach the task.
 @Suite struct CheckpointOptionTests {
     private let folder: ScratchFolder
 

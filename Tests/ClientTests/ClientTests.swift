@@ -200,7 +200,7 @@ import Testing
         task.exitCode = row.exit
         task.reason = row.reason
         #expect(TaskEnd.code(of: task) == row.code)
-        // Incomplete output must not be reported as a success.
+        // If output is missing, exit code 0 becomes 125, so that the run doesn't look successful.
         let code = row.code == 0 ? 125 : row.code
         for (ending, code) in [
             (LogFeed.Ending(), row.code), (.init(hasGap: true), code), (.init(gap: "gone"), code),

@@ -41,17 +41,17 @@ import Testing
         Row("GET ~/v1/tasks?search=a%20b/../c", to: "/v1/tasks?search=a%20b/../c"),
         Row("GET ~/v1/trees/sha256%3Aab/file?path=a", to: "/v1/trees/sha256:ab/file?path=a"),
         Row("POST ~/v1/tasks/ab_1/cancel", to: "/v1/tasks/ab_1/cancel"),
-        // Through an ssh tunnel.
+        // Requests through an ssh tunnel have another port, and are allowed.
         Row(
             "POST ~/v1/nodes/b/drain", ["host": "localhost:9", "origin": "http://localhost:9"],
             to: "/v1/nodes/b/drain"),
-        // Other local users.
+        // Other local users lack the session's path or cookie, and are refused.
         Row("GET /", [:], 401), Row("GET /v1/nodes", [:], 401),
         Row("GET /s/0123456789abcdef0123456789abcdef/v1/nodes", [:], 401),
         Row("GET ~/v1/nodes", ["cookie": ""], 401),
         Row("GET ~/v1/nodes", ["cookie": "magpie_session=0123456789abcdef0123456789abcdef"], 401),
         Row("GET /open/", [:], 410),
-        // Other sites.
+        // Requests from other websites are refused.
         Row("GET ~/v1/nodes", ["host": "rebound.example:7", "origin": ""], 403),
         Row("GET ~/v1/nodes", ["host": "127.0.0.1.example", "origin": ""], 403),
         Row("GET ~/v1/nodes", ["host": "localhost:7@example", "origin": ""], 403),
@@ -62,7 +62,7 @@ import Testing
         Row("GET ~/v1/nodes", ["origin": "", "sec-fetch-site": "cross-site"], 403),
         Row("POST ~/v1/tasks/ab/cancel", ["origin": ""], 403),
         Row("OPTIONS ~/v1/nodes", [:], 403),
-        // A stolen session.
+        // Even a stolen session cannot submit tasks, run commands or manage tokens.
         Row("POST ~/v1/tasks", [:], 403), Row("POST ~/v1/tasks/ab/exec", [:], 403),
         Row("POST ~/v1/api-tokens", [:], 403), Row("GET ~/v1/tokens", [:], 403),
         Row("POST ~/v1/nodes/b/evict", [:], 403), Row("DELETE ~/v1/schedules/a", [:], 403),
@@ -128,7 +128,7 @@ import Testing
                 let head = String(buffer: try #require(try await reader.next())).prefix(1_000)
                 #expect(head.contains("content-security-policy: sandbox"))
                 #expect(!head.contains("set-cookie") && !head.contains("access-control"))
-                // Wait until the node blocks; without back-pressure, it would exceed the limit.
+                // Wait until the node stops sending. Without back-pressure, it would pass 256 MiB.
                 var (before, sent) = (-1, 0)
                 while sent != before, sent < 256 << 20 {
                     try await Task.sleep(for: .milliseconds(300))
@@ -172,7 +172,7 @@ import Testing
     }
 }
 
-/// Sends requests byte for byte, with a session at a proxy.
+/// A fake browser that sends raw requests to the proxy, within one session.
 private struct Browser {
     let proxy: DashboardProxy
     private var (path, cookie) = ("", "")

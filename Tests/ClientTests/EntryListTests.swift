@@ -8,7 +8,7 @@ import Testing
 @testable import Client
 @testable import Workspace
 
-/// Lists for `--each-line`, as people save them.
+/// Parsing of `--each-line` input files, in the formats that editors save.
 @Suite struct EntryListTests {
     private static let text = "a b \r\n\r\n \t\n\u{FEFF}é😀\r#c"
     private static let entries = ["a b ", "é😀", "#c"]

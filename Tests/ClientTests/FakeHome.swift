@@ -11,7 +11,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// A made-up home with environments; `~` stands for it in all texts.
+/// A temporary home folder with Python environments; `~` in any argument expands to its path.
 struct FakeHome {
     private let folder: ScratchFolder
     let path: String
@@ -21,7 +21,7 @@ struct FakeHome {
     static let python = LocalPath("/usr/bin/python3").resolved ?? ""
     static let version = LocalPath(python).name ?? ""
 
-    /// Has a project with a `.venv` on the system's Python.
+    /// Creates the home folder, with a project whose `.venv` uses the system's Python.
     init() throws {
         folder = try ScratchFolder()
         path = try #require(LocalPath(folder.path).resolved)
@@ -41,7 +41,8 @@ struct FakeHome {
 
     /// Writes a file, and returns once it can be executed.
     ///
-    /// Another test's child process may briefly inherit the descriptor, and so holds the `flock`.
+    /// Another test's child process may briefly inherit the write descriptor, which prevents
+    /// execution. A `flock` waits until every copy of the descriptor is closed.
     private func write(_ name: String, bytes: Data) throws {
         let file = LocalPath("\(path)/\(name)")
         try FileManager.default.createDirectory(
@@ -113,7 +114,7 @@ struct FakeHome {
         shown(plan.software.links.map { "\($0.path) > \($0.target)" })
     }
 
-    /// The files and links that sources send.
+    /// The paths of the files and links that uploading `sources` would send.
     static func files(_ sources: [PackSource]) throws -> [String] {
         var paths: [String] = []
         _ = try SourceSurvey(sources) { paths.append($0.description) }

@@ -10,7 +10,7 @@ import Synchronization
 @testable import Submission
 @testable import Workspace
 
-/// An API on loopback that answers as a test says.
+/// A fake node API on loopback, whose replies the test scripts.
 final class FakeNode: Sendable {
     struct Request: Sendable {
         let path: String
@@ -51,7 +51,8 @@ final class FakeNode: Sendable {
 
     var requests: [Request] { heard.withLock { $0 } }
 
-    /// Runs `body` beside a node that answers each request, counted from 0, by `answer`.
+    /// Runs `body` with a fake node, which replies by calling `answer` with each request and its
+    /// index.
     static func run(
         answering answer: @escaping @Sendable (Request, _ number: Int) throws -> Answer,
         _ body: (FakeNode, Connection) async throws -> Void

@@ -17,7 +17,8 @@ import TreeFixtures
 
 /// Uploads and downloads against a node that answers as the test says.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct FileTransferTests {
-    /// Task IDs from 2100 and 2025: after and before any local file was written.
+    /// A task ID from the year 2100, so the task is newer than any local file; `earlyID` is from
+    /// 2025.
     private static let lateID = "03bb2cc3-d800-7000-8000-000000000001"
     private static let earlyID = "01942000-0000-7000-8000-000000000001"
 

@@ -12,7 +12,8 @@ import TreeFixtures
 @testable import Submission
 @testable import Workspace
 
-/// Which of a task's stored trees a file comes from, and what the user is told of the others.
+/// Which stored tree (outputs or checkpoint) a downloaded file comes from, and the hints about
+/// other trees.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct KeptWorkTests {
     private typealias Files = [String: String]
 
@@ -208,7 +209,7 @@ import TreeFixtures
         #expect(resumeCommands(task) == commands)
         task.attempts[1].began?.unchanged = true
         #expect(resumeCommands(task) == commands + [commands[1]])
-        // An attempt whose folder was set aside has changed it.
+        // The second attempt now has a set-aside checkpoint, so it did change its folder.
         task.setAside?[0].token = "1.2"
         task.state = "queued"
         #expect(resumeCommands(task) == commands.map { "\($0) && client cancel 000000000001" })

@@ -30,7 +30,8 @@ import TreeFixtures
         #expect(try run.request().hasLiveSync == hasLiveSync)
     }
 
-    /// An older node knows no such field, and a newer one refuses while it has older members.
+    /// An older node ignores the live sync field; a newer node refuses it while the cluster has
+    /// older nodes.
     @Test(arguments: [201, 400, 409, 403])
     func `a cluster that refuses live sync runs the task without it`(status: Int) async throws {
         try await FakeNode.run { request, _ in
@@ -65,7 +66,8 @@ import TreeFixtures
         return task
     }
 
-    /// Runs `body` with live sync, and a task whose checkpoint has each of these texts as `nb`.
+    /// Runs `body` with live sync and one checkpoint per text, each holding that text in the file
+    /// `nb`.
     private func withLiveSync(
         saving texts: [String],
         _ body: (LiveSync, ScratchFolder, [CheckpointView]) async throws -> Void

@@ -55,7 +55,8 @@ import Testing
         #expect(ends([(1, .nobody), (5, .nobody), (6, .nobody)]) == [6])
         #expect(ends([(4, .nobody), (5, .lock), (10, .nobody), (11, .nobody)]) == [11])
         #expect(ends([(180, .lock), (181, .lock)]) == [181])
-        // No deadline applies while the node stops the task: it has a grace period.
+        // The client has no deadline while the node is stopping the task, since the task's grace
+        // period may be long.
         #expect(ends([(3_600, .node), (3_780, .lock), (3_781, .lock)]) == [3_781])
     }
 
@@ -117,7 +118,8 @@ import Testing
                 input.confirm(upTo: 2)
             }
             input.taskEnded(at: start + absence)
-            // The task's output may arrive much later.
+            // The end is reported again when the task's output arrives, much later; the first time
+            // counts.
             input.taskEnded(at: start + .seconds(3_600))
             return input.loss
         }
@@ -144,7 +146,8 @@ import Testing
         input.read([1, 2, 3])
         input.connected(at: 2)
         #expect(input.bytes == [3] && input.place == 2 && input.loss == nil)
-        // A restarted daemon has lost the input offset: only terminal input can continue.
+        // A restarted daemon reports offset 0. Terminal input continues, but piped input counts as
+        // lost.
         input.connected(at: 0)
         #expect(input.bytes == [3])
         #expect(isTyped ? input.place == 0 && input.loss == nil : input.loss != nil)

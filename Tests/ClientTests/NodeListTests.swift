@@ -76,7 +76,8 @@ import Testing
                 } catch let failure as Unreachable {
                     #expect(failure.cause.hasSuffix(try #require(refusal)))
                 }
-                // The first node may have acted on the request that it did not answer.
+                // The request must not go to the second node if the first may already have acted on
+                // it.
                 let paths = other.requests.map(\.path).filter { !$0.hasPrefix("/v1") }
                 #expect(paths == (refusal == nil ? ["/next"] : []))
             }

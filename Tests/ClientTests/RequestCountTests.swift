@@ -17,7 +17,7 @@ struct RequestCountTests {
     private let task = TaskView(
         id: TaskID.new(), state: "complete", command: ["job"], submitted: "t")
 
-    /// A node's routes for blobs; an older one has none for batches.
+    /// Answers a request as a node's blob routes would; an older node lacks the batch routes.
     private func answer(
         _ request: FakeNode.Request, isOlder: Bool = false, cutAt sizeBytes: Int = .max
     ) throws -> FakeNode.Answer {

@@ -5,7 +5,7 @@ import Testing
 @testable import APIClient
 @testable import Setup
 
-/// When a login is repeated; the texts are those of OpenSSH 9.2.
+/// When the client retries an ssh login; the error texts are those of OpenSSH 9.2.
 @Suite struct SSHLoginTests {
     private static let hangUp = "kex_exchange_identification: Connection closed by remote host\r\n"
     private static let proxyEnd = hangUp + "Connection closed by UNKNOWN port 65535\r\n"

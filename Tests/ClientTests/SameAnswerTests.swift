@@ -29,7 +29,7 @@ struct SameAnswerTests {
         #expect(
             try await home.plan("--here --image app ~/.cache/poetry/env/bin/pytest").software == nil
         )
-        // A named environment comes first on the task's PATH.
+        // An environment given with `--with` takes precedence on the task's PATH.
         #expect(
             home.places(try await home.software("--here --with .venv pytest")) == ["/work/.venv"])
     }

@@ -8,7 +8,7 @@ import Testing
 @testable import Workspace
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ServerErrorTests {
-    /// What the client makes of a node's refusal.
+    /// The error that the client derives from a node's error reply.
     private func error(_ status: Int, _ body: ErrorBody) async throws -> ServerError? {
         let text = try FakeNode.text(body)
         var found: ServerError?

@@ -48,7 +48,7 @@ struct SoftwareUploadTests {
         async throws
     {
         let home = try FakeHome()
-        // Counts how often it compiles, and makes the folder for bytecode.
+        // A fake Python that logs each bytecode compilation, and creates the bytecode folder.
         try home.write(
             "base/bin/python3",
             "#!/bin/sh\n[ $1 = -I ] || exit; echo >>~/starts; /bin/mkdir -p \"$7\"")

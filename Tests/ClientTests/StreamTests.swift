@@ -15,7 +15,7 @@ import Testing
         try #require(pipe(&ends) == 0)
         let (input, output) = (ends[0], ends[1])
         for end in ends { try #require(fcntl(end, F_SETFL, O_NONBLOCK) == 0) }
-        // Many times what a pipe holds.
+        // Write far more than a pipe's buffer holds.
         let bytes = (0..<1 << 20).map { UInt8(truncatingIfNeeded: $0 / 251) }
         DispatchQueue.global().async {
             Output.write(bytes, to: output)

@@ -40,7 +40,7 @@ import Testing
         #expect(line.text == sample.line)
         var again = try RunCommand.parse(Array(line.words.dropFirst(2))).request().checkedSpec()
             .spec()
-        // `-t` takes the size of the terminal in which the tests run.
+        // Ignore the terminal size: `-t` takes it from the terminal in which the tests run.
         if again.options.terminal != nil { again.options.terminal = spec.options.terminal }
         // `--here` depends on the current folder.
         if again.deletesLocally {
@@ -65,7 +65,7 @@ import Testing
         for (key, expected) in try #require(released as? [String: [String: Any]]) {
             var schema = try #require(served[key], "\(key)")
             #expect(schema.removeValue(forKey: "description") is String, "\(key)")
-            // This choice is newer than the recording.
+            // The value "pause" was added after the released schema was recorded.
             if key == "on_partition" {
                 schema["enum"] = (schema["enum"] as? [Any])?.filter { $0 as? String != "pause" }
             }
@@ -76,7 +76,8 @@ import Testing
         }
     }
 
-    /// With the tests above, this fails for a property that lacks its wire row, API row or flag.
+    /// Ensures that the sample tests cover every property, so a missing wire field, API field or
+    /// flag is caught.
     @Test func `every property is set by some sample`() throws {
         let specs = try OptionSample.all.map(spec)
         let views = specs.map { SpecView($0) }
@@ -85,7 +86,8 @@ import Testing
             "account", "retried", "scheduleRole", "sketches", "submitter", "submittingTask",
             "hasTrustedSubmitter", "unknownFields",
         ]
-        // A shown task lacks the digests of its software, so `SoftwareUploadTests` has that sample.
+        // The API omits software digests, so these samples can't set `software`;
+        // `SoftwareUploadTests` covers it.
         #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())
         #expect(unset(in: specs.map(\.options), plainSpec.options) == [])
         // No flag enables live sync, so `CheckpointOptionTests` covers it.

@@ -30,7 +30,8 @@ import TreeFixtures
             run.request().files, for: try run.request().checkedSpec(), in: "\(folder.path)/here")
     }
 
-    /// The command line; then the destinations, the program as it is run, and the fallback.
+    /// Pairs of a command line and its expected plan, as `upload destinations | program | fallback
+    /// program`.
     private static let rows: [(String, String)] = [
         ("ls", " | ls"), ("job.sh", " | job.sh"), ("./absent", " | ./absent"),
         ("./data", " | ./data"), ("/bin/sh", " | /bin/sh"),

@@ -12,7 +12,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A node's disk starts on another machine, while the original's tasks may still run.
+/// A copy of a node's disk is started on another machine, while the original may still run its
+/// tasks.
 @Suite struct CopyTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
 
@@ -35,7 +36,8 @@ import Testing
         rig.run(for: .seconds(3))
         #expect(rig.node.task(CopyTests.task)?.state == .running)
         #expect(rig.creates(of: CopyTests.task).isEmpty)
-        // A lone node may simply have moved, so it resumes once the lease has expired.
+        // A single-node cluster may just have moved to a new machine, so it reruns the task once
+        // the old lease has expired.
         for _ in 0..<400 where rig.creates(of: CopyTests.task).isEmpty {
             rig.run(for: .seconds(1))
         }

@@ -15,7 +15,7 @@ import Testing
 
 /// Cron expressions and time zone rules.
 @Suite struct CronTests {
-    /// A Friday.
+    /// The time from which the tests search for matches, a Friday.
     private static let start = LocalMinute(year: 2027, month: 1, day: 1)
 
     @Test(arguments: [
@@ -26,7 +26,8 @@ import Testing
         ("*/90 * * * *", "2027-01-01 01:00, 2027-01-01 02:00, 2027-01-01 03:00"),
         ("@weekly", "2027-01-03 00:00, 2027-01-10 00:00, 2027-01-17 00:00"),
         ("0 0 31 * *", "2027-01-31 00:00, 2027-03-31 00:00, 2027-05-31 00:00"),
-        // Either day field matches, unless one of them starts with a star.
+        // A date needs to match only the day of month or the weekday; if either field starts with
+        // `*`, it must match both.
         ("0 0 1-31/2 * mon", "2027-01-03 00:00, 2027-01-04 00:00, 2027-01-05 00:00"),
         ("0 0 */2 * mon", "2027-01-11 00:00, 2027-01-25 00:00, 2027-02-01 00:00"),
         ("0 0 30 2 mon", "2027-02-01 00:00, 2027-02-08 00:00, 2027-02-15 00:00"),

@@ -42,7 +42,8 @@ import Testing
         #expect(refusal?.code == .conflict)
     }
 
-    /// The last node has the level of release 0.2.0.
+    /// Makes a cluster of `upgradedCount` current nodes, plus a last one that acts as release
+    /// 0.2.0.
     private static func cluster(upgradedCount: Int) throws -> FileCluster {
         let cluster = try FileCluster(upgradedCount)
         _ = try cluster.add(.schedules)

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// An import's wait for a second copy, and what is said of an image that no node has.
+/// Tests that an import waits for a second copy, and the messages about an image that no node has.
 @Suite struct ImageCopyTests {
     private func imported(on bench: ImageBench) throws -> (ImageBench.Image, RequestID) {
         let image = bench.image(1, parts: [100, ImageChunk.sizeBytesMax + 1])
@@ -24,7 +24,7 @@ import Testing
         let bench = ImageBench(count)
         let (image, request) = try imported(on: bench)
         #expect(bench.copies[request] == nil)
-        // Shorter than the delay of background replication.
+        // Wait too briefly for background replication, so only the import can have made the copy.
         bench.run(for: ImageReplica.upkeepDelay / 2)
         #expect(bench.copies[request] == 2)
         #expect((1..<count).contains { bench.has(image, $0) })
@@ -120,7 +120,7 @@ import Testing
         let missing = "the image app:latest (\(digest.short)) is missing: no reachable node has it"
         #expect(rig.node.task(task)?.state == .queued)
         #expect(why().hasPrefix(missing))
-        // A node that has not tried the fetch learns the cause from the attempt.
+        // A node that has not tried to fetch the image reads the cause from the attempt's record.
         let record = try #require(rig.node.table.record(task))
         #expect(MissingImage.obstacle(to: record, failures: [:])?.hasPrefix(missing) == true)
         rig.run(for: .seconds(10))

@@ -9,10 +9,10 @@ import Testing
 @testable import Reports
 @testable import Table
 
-/// What a store that is short of room does with results that nobody has fetched.
+/// How a nearly full blob store treats results that nobody has fetched.
 @Suite struct KeptResultTests {
     private let timing = FileCluster.timing
-    /// Longer than every wait before a removal.
+    /// A time longer than any delay before a result is removed.
     private let patience: Duration = .seconds(40)
 
     private func task(_ number: UInt64) -> TaskID { FileCluster.task(number) }

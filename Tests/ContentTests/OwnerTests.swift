@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Who owns image names, file trees and the tasks of a bulk cancel, also beside older nodes.
+/// Ownership of image names, file trees and bulk-canceled tasks, also in clusters with older nodes.
 @Suite struct OwnerTests {
     private func name(
         _ text: String, _ content: UInt8?, by user: String?, on node: Int, _ cluster: FileCluster
@@ -47,7 +47,8 @@ import Testing
         #expect(try name("tool", 2, by: "alice", on: 1, cluster) == nil)
         #expect(try name("tool", 3, by: "admin", on: 1, cluster) == nil)
         #expect(try name("tool", nil, by: "alice", on: 1, cluster) == .conflict)
-        // The stored owner of an earlier change does not pass to a later one.
+        // When the older node changes the name, the name must not keep its previous owner, even
+        // after a restart.
         cluster.run(for: .seconds(1))
         #expect(try name("tool", 4, by: nil, on: 2, cluster) == nil)
         cluster.run(for: .seconds(1))
@@ -103,7 +104,8 @@ import Testing
         _ = cluster.ask(0, .cancelMatching(TaskFilter(), submitter: "alice"))
         cluster.run(for: .milliseconds(100))
         #expect(cluster.state(3) == .canceled && cluster.state(4) == .queued)
-        // The peer still holds back starts for the cancel, which covers these lower IDs.
+        // Node 1 still blocks the start of tasks that the bulk cancel may cover. Add one for alice
+        // and one for bob, with IDs in its range.
         cluster.insert(1...2, at: 1, spec)
         cluster.run(for: .seconds(2))
         #expect(!cluster.hasStarted(1) && cluster.hasStarted(2))

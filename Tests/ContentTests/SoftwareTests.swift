@@ -13,7 +13,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A task's installed folders are sent like inputs; it runs only where they can work.
+/// A task's installed software folders are sent like inputs, and the task runs only on nodes where
+/// they work.
 @Suite struct SoftwareTests {
     enum Shape: CaseIterable { case task, array, schedule }
 
@@ -122,7 +123,8 @@ import Testing
         cluster.put(Self.folder, on: 0)
         cluster.submit(2, spec(needing: (0..<TaskSoftware.countMax).map { "/usr/a\($0)" }))
         cluster.submit(1, spec(needing: ["/usr/z"]))
-        // The first announcement may have had only the first task's files, and is held for a while.
+        // Wait for a second announcement: the first may list only one task's missing files, and
+        // announcements are rate-limited.
         cluster.report(for: 8)
         let metadata = try announced(by: 1, in: cluster)
         let count = metadata.report?.missingFiles.count ?? 0

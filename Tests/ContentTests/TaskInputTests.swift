@@ -31,7 +31,7 @@ import Testing
         #expect(cluster.reply(0, submission(on: 0))?.copies ?? 0 >= 2)
         #expect(cluster.now - begin < .milliseconds(100))
         #expect(cluster.holders(of: inputs).count == (mutation == nil ? 2 : 1))
-        // A repeat needs no upload.
+        // Resubmitting the task, even to a node without the inputs, needs no new upload.
         let other = try #require((1...2).first { !cluster.holders(of: inputs).contains($0) })
         #expect(
             cluster.reply(other, submission(on: 0))?.copies == cluster.holders(of: inputs).count)
@@ -42,7 +42,7 @@ import Testing
         cluster[1].stallsFetches = true
         cluster.put(inputs, on: 0)
         let request = cluster.ask(0, submission())
-        // Progress prolongs the wait.
+        // While the peer's download makes progress, the submission keeps waiting for that copy.
         for second in 1...8 {
             cluster.tell(1, .blobs(.progress(.tree(inputs.digest), receivedBytes: UInt64(second))))
             cluster.run(for: .seconds(1))
@@ -87,7 +87,8 @@ import Testing
         cluster.put(inputs, on: 0)
         let refusal = try #require(cluster.reply(0, submission())?.refusal)
         #expect(refusal.code == .conflict && refusal.message.contains("version: node3 (0.1.0);"))
-        // No log is stored meanwhile, and the older node gets no new message types.
+        // While an older node is a member, logs are not stored as blobs, and it gets no blob
+        // messages.
         let plain = try cluster.launch(TaskSpec(command: ["true"]), as: FileCluster.task(2))
         cluster.tell(plain.node, .container(plain.id, .exited(ExitStatus(code: 0))))
         _ = cluster.reply(1, .locateTree(FileCluster.tree(9).digest))
@@ -173,7 +174,8 @@ import Testing
         let end = cluster.now + wait
         _ = cluster.reply(0, .submit(FileCluster.spec(inputs: inputs), id: task, ack: .copies(1)))
         cluster.run(for: .milliseconds(500))
-        // Each node now doubles only its own backoffs.
+        // Drop table messages, so that each node sees only its own failed attempts when doubling
+        // its backoff.
         cluster.loses = { _, _, packet in packet.hasPrefix("table") }
         cluster.run(for: .seconds(14))
         cluster.loses = nil
@@ -209,7 +211,7 @@ import Testing
         #expect(waits.add(id, for: spec, empty).count == 2)
         #expect(waits.arrived(.tree(inputs.digest), stored).ready.isEmpty)
         #expect(waits.arrived(.image(image), stored).ready == [id])
-        // A tree that is lost while the image comes is asked for again.
+        // If the input tree is lost while the image is being fetched, the tree is requested again.
         _ = waits.add(id, for: spec, stored)
         let afterLoss = waits.arrived(.image(image), empty)
         #expect(afterLoss.ready.isEmpty && afterLoss.requests.count == 1)

@@ -118,7 +118,8 @@ struct APIAccessTests {
                 group in
                 for _ in 0..<ConnectionShares.ofOneMax + tooMany {
                     group.addTask {
-                        // The connections overflow the listen queue, so the kernel retries some.
+                        // Use a long timeout: these connections overflow the listen queue, so the
+                        // kernel retries some.
                         try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
                             .connectTimeout(.minutes(10))
                             .connect(host: "127.0.0.1", port: port).get()

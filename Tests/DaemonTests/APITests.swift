@@ -221,7 +221,7 @@ import Testing
                 ("name=nightly&label=team%3Dc", [second]), ("name=none", []),
             ] {
                 let list = try await api.ask(.GET, "/v1/tasks?\(query)").value([TaskView].self)
-                // The list is in order of IDs, which is random within a millisecond.
+                // The list is sorted by ID, and IDs from the same millisecond are in random order.
                 #expect(list.map(\.id) == found.sorted(), "\(query)")
                 #expect(list.allSatisfy { $0.spec == nil })
             }
@@ -234,7 +234,7 @@ import Testing
 
     @Test func `a long list comes whole, as an array and as lines`() async throws {
         try await TestAPI.run { api in
-            // One task more than a page, and more bytes than one write.
+            // Make the list one task longer than a page, and too large for a single write.
             let command = String(repeating: "x", count: 1 << 10)
             for _ in 0...Node.listedMax { _ = try await api.submit(command: command) }
             let list = try await api.ask(.GET, "/v1/tasks").value([TaskView].self)
@@ -256,7 +256,8 @@ import Testing
             let text = "01a210d7-041f-7055-b9c0-290a894b2396"
             let id = try #require(TaskID(text))
             _ = try await api.submit(text)
-            // The reader has a feed of its own, in which it finds only a keep-alive.
+            // Give the reader a separate feed, so that it gets only a keep-alive and no change
+            // events.
             let loop = MultiThreadedEventLoopGroup.singleton.next()
             let feed = ChangeFeed(loop: loop)
             let reader = try await loop.submit { try EventReader(feed, on: loop, after: nil) }.get()
@@ -287,7 +288,7 @@ import Testing
                     return false
                 }
             }
-            // The request is waiting once it has polled for the first time.
+            // Wait for the request's first poll, which shows that it is pending.
             for await _ in looks { break }
             await api.driver.stop()
             await #expect(throws: CancellationError.self) { try await waiting.value }

@@ -99,7 +99,8 @@ import Testing
         defer { close(watch) }
         #expect(inotify_add_watch(watch, folder, UInt32(IN_MOVED_TO | IN_OPEN)) >= 0)
         try service.revoke(record.name)
-        // Opening the directory indicates its fsync, which must follow the rename.
+        // inotify can't see an fsync, so take the opening of the directory as its sign. It must
+        // come after the rename.
         var steps: [String] = []
         var buffer = [UInt8](repeating: 0, count: 4_096)
         let count = read(watch, &buffer, buffer.count)
@@ -130,7 +131,7 @@ import Testing
         #expect(!limiter.admits(first, at: now))
         #expect(limiter.admits(second, at: now))
         #expect(limiter.admits(first, at: now + WrongTokenLimiter.window))
-        // Beyond the bound the oldest source is forgotten, and no other.
+        // With more than `sourcesMax` sources, the limiter forgets only the oldest.
         for number in 1..<WrongTokenLimiter.sourcesMax {
             limiter.note(source(number), at: now + .seconds(1))
         }

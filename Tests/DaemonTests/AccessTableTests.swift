@@ -16,7 +16,8 @@ import TreeFixtures
 
 /// What each role may do on every route, and that users can't bypass those rules.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct AccessTableTests {
-    /// The callers; `{id}` always names something of alice's.
+    /// The callers and their roles; in the routes, `{id}` always refers to something that alice
+    /// owns.
     private static let callers: [(name: String, role: APIRole)] = [
         ("reader", .read), ("bob", .user), ("alice", .user), ("ci", .submit), ("boss", .admin),
     ]
@@ -180,7 +181,7 @@ import TreeFixtures
                 "1-\(String(repeating: "0", count: 32))-\(ContainerID(task: try #require(TaskID(task)), token: FencingToken(generation: 1, index: 1)))"
             let ids = [
                 "tasks": [task, String(task.suffix(10)), array, "\(array)_1"], "calls": [session],
-                // A short prefix could be that of a caller's own token.
+                // Use a long token ID: a short prefix could match a caller's own token by chance.
                 "schedules": ["yearly"], "api-tokens": ["ffffffffffff"],
                 "blobs": ["\(files.data)?tree=\(files.tree)"], "trees": ["\(files.tree)"],
             ]
@@ -190,7 +191,8 @@ import TreeFixtures
                 let kind = String(route.split(separator: "/").dropFirst(2).first ?? "")
                 for (name, _) in Self.callers {
                     let isAdmitted = admitted.split(separator: " ").contains(name[...])
-                    // These two would end the node.
+                    // Skip `leave` and `recover` for callers who are allowed them: they would stop
+                    // the node.
                     if isAdmitted, route.hasSuffix("/leave") || route.hasSuffix("/recover") {
                         continue
                     }
@@ -277,7 +279,8 @@ import TreeFixtures
                 let access = try await team.ask(name, "GET /v1/access").value(AccessView.self)
                 #expect(access.name == name && access.role == role)
             }
-            // The answer to a repeated ID must not confirm a guess at the environment.
+            // Reusing alice's task ID gets the same reply whether or not bob guesses her
+            // environment.
             let guess = try await team.submit("bob", fields, id: hers.id)
             #expect(
                 try await guess.text == team.submit("bob", id: hers.id).text && guess.status == 409)

@@ -6,7 +6,8 @@ import Testing
 
 @testable import NodeIO
 
-/// Replies use the stream that the peer opened, with the right node and key.
+/// Checks that replies reuse the connection that the peer opened, and reach only the right node and
+/// key.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct AnswerTests {
     /// Runs `body` with two nodes, the first connected to the second, and then closes them.
@@ -65,7 +66,8 @@ struct AnswerTests {
             try await connect(other, by: here, as: NodeID.none)
             try await connect(other, by: here)
             #expect(try await other.counts().all == 1)
-            // Another ID at that address needs a new connection, which fails.
+            // Sending to a different node ID at that address opens a new connection, which fails
+            // the key check.
             try await here.send(
                 StreamPeer.frame(of: here.id), to: other.address, of: there.id)
             #expect(await here.refusal() == .otherKey)
@@ -92,7 +94,7 @@ struct AnswerTests {
             let answer = StreamPeer.frame(of: there.id, [1])
             try await there.send(answer, to: here.address, of: here.id)
             #expect(await here.next()?.bytes == answer)
-            // Reload the same key: the older connection closes, and gets no replies.
+            // Reloading the key closes the first connection, so replies must use the second.
             try await here.loop.submit { [transport = here.transport, seed = here.seed] in
                 transport.replaceIdentity(try StreamIdentity(seed: seed))
             }.get()

@@ -11,7 +11,7 @@ import Testing
 @testable import Daemon
 @testable import Reports
 
-/// What a real node seldom shows: damaged chunk logs, and a flood of changes.
+/// Array cases that are hard to provoke on a real node: damaged chunk logs, and a flood of changes.
 @Suite struct ArrayPartTests {
     private static let id = TaskID(Wide128(high: 1, low: 2))
 
@@ -41,7 +41,8 @@ import Testing
     }
 
     @Test func `every member gets its end, in order, whatever the log lacks`() throws {
-        // The beginning was rotated away, and the container was killed while the third member ran.
+        // The log's start was lost to rotation, and the container was killed while the third member
+        // ran.
         expectEqual(
             try words(log: ["o1,5,1,9;tail", "e1,1,4,0,0,13;s2,5;o2,1,1,0;last"]),
             ["1 failed -", "2 gap", "2:tail", "2 complete 0", "3:last", "3 failed 137"])

@@ -113,7 +113,8 @@ struct ArrayRunTests {
             let stats = try await api.ask(.GET, APIPaths.task("\(id)_2/stats"))
             expectEqual(try stats.value(StatsView.self).id, "\(id)_2")
 
-            // The third member never ends by itself, so neither does the chunk.
+            // Let member 2 finish. Its log must end although member 3, and so the chunk, keeps
+            // running.
             try Data().write(to: URL(fileURLWithPath: "\(api.shared)/2"))
             let rest = try await api.frames(
                 LogFrame.self, path + "&from=\(begun.last?.cursor ?? "")")

@@ -13,7 +13,8 @@ import Testing
         var task = TaskStatus(
             id: TaskID(id), state: .queued, spec: TaskSpec(command: ["a"]), attempt: 2,
             isCancelRequested: false, isUnconfirmed: false, submitted: time, reason: "")
-        // Released; lost while running; released; lost with its node before the start.
+        // Four claims: released before starting, lost while running, released again, and lost with
+        // its node before starting.
         let claims: [(Int, WallTime?)] = [(0, nil), (1, time), (1, nil), (2, nil)]
         task.attempts = claims.map { number, started in
             AttemptStatus(

@@ -20,7 +20,7 @@ import Testing
 
         func write(_ string: String) { text.withLock { $0 += string } }
 
-        /// The lines since the last call, from their first field on.
+        /// Returns the audit lines logged since the last call, without their log prefix.
         func take() -> [String] {
             text.withLock { text in
                 defer { text = "" }
@@ -31,7 +31,7 @@ import Testing
         }
     }
 
-    /// Someone with a token.
+    /// An API caller with a token.
     private struct Holder {
         let api: TestAPI
         let secret: String
@@ -64,7 +64,7 @@ import Testing
         try await TestAPI.run(isSecure: true, logger: log.logger) { api in
             let (admin, reader) = (try Holder("ada", .admin, api), try Holder("rex", .read, api))
             var unlogged: Set<String> = []
-            // The node must stay until the end.
+            // Call `leave` last, because it stops the node.
             let routes = APIRoute.all.filter { $0.path != APIPaths.leave }
             for route in routes + APIRoute.all.filter({ $0.path == APIPaths.leave }) {
                 let method = HTTPMethod(rawValue: route.method.rawValue)
@@ -127,7 +127,8 @@ import Testing
             let denial =
                 "action=tasks.cancel result=denied error=forbidden \(bob.fields) task=\(id) "
             #expect(log.take().map { $0.hasPrefix(denial) } == [true])
-            // The response begins before the registry, a closed port, has refused.
+            // The pull's response starts before the pull fails (the registry is a closed port), so
+            // both are logged.
             _ = try await api.ask(
                 .POST, APIPaths.images + "/pull", #"{"reference":"a"}"#,
                 headers: [("authorization", "Bearer \(ada.secret)"), ("accept", APIPaths.frames)])

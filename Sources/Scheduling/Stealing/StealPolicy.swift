@@ -4,7 +4,7 @@ package import Model
 package struct StealOffer: Hashable, Sendable {
     /// The dominant share of the node's capacity after taking the task, 0…1.
     var load: Double
-    /// How far the node is behind the first candidate of the task, in ranks: `StealPolicy.lag`.
+    /// How many ranks this node is behind the task's first-choice node; see `StealPolicy.lag`.
     var lag: Double
     /// How many tasks the node has.
     var taskCount: Int
@@ -33,12 +33,12 @@ package protocol StealRule: Sendable {
     /// How many nodes are first-rank candidates for a task; `nil` if the rule ignores ranks.
     var candidates: UInt32? { get }
 
-    /// The longest that `wait` gives to a candidate of the first rank.
+    /// The longest wait of a node in the first rank.
     var longestWait: Duration { get }
 
     /// The lower bound of `wait` at this lag, whatever the load; it never falls as `lag` grows.
     ///
-    /// With it, a simulation of many nodes need not evaluate every node for each task.
+    /// It lets a large simulation skip nodes that cannot be first to ask for a task.
     func shortestWait(lag: Double) -> Duration
 
     /// The wait from the moment when the task became stealable; never negative.
@@ -79,7 +79,6 @@ package struct StealPolicy: Sendable {
     /// The largest `dataDelayMax`.
     package static let dataDelayLimit: Duration = .seconds(10)
 
-    /// Makes a policy.
     init(_ name: String, _ rule: some StealRule) {
         self.name = name
         holder = Holder(rule)
@@ -125,6 +124,6 @@ package struct StealPolicy: Sendable {
         return Double(rank) + min(Double(place - before) / Double(held - before), 0.999)
     }
 
-    /// More ranks than any cluster has.
+    /// An upper bound on the rank; no real cluster reaches it.
     private static let rankMax = 32
 }

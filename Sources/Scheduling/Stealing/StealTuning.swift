@@ -2,18 +2,18 @@ import Model
 
 /// The parameters of a steal delay that grows with an amount, such as the load.
 package struct StealTuning: Hashable, Sendable {
-    /// The wait at amount 1, such as on a node that the task would fill; 0…10 s.
+    /// The wait when the amount is 1, such as at full load; 0…10 s.
     package var slope: Duration
     /// The largest random addition to a wait, 0…1 s; breaks ties between nodes that disagree on
     /// their ring positions.
     package var jitter: Duration
     /// How many nodes are first-rank candidates of a task, 1 or more.
     package var candidates: UInt32
-    /// The delay from each rank of candidates to the next.
+    /// How much longer each rank of nodes waits than the rank before it.
     ///
-    /// A rank's candidates are spread evenly over it, so it should exceed `candidates` times the
-    /// time to commit and replicate a claim. Each rank doubles the number of candidates, so that n
-    /// nodes make about log₂(n / candidates) ranks.
+    /// A rank's nodes ask at even steps within this delay, so it should exceed `candidates` times
+    /// the time to commit and replicate a claim. Each rank doubles the number of nodes, so n nodes
+    /// form about log₂(n / candidates) ranks.
     package var rankDelay: Duration
 
     /// The tuning for claims that take a few milliseconds (`Docs/Fairness.md`).

@@ -6,7 +6,7 @@ extension Stealer {
         let shares: ClusterShares
         let contention: Contention
         var order: LineOrder
-        /// Whether the node's room is too small for a queue with a backlog.
+        /// Whether some queue has overdue tasks that are too large for the node's free room.
         ///
         /// All nodes are nearly full then, so the node waits only its rank delay, ignoring load.
         let hasLeftoverRoom: Bool
@@ -14,7 +14,7 @@ extension Stealer {
         var named: Set<TaskID> = []
         /// The queues from which the pass has chosen a chunk.
         var chunkLines: Set<Int> = []
-        /// How many more close-only tasks the pass may choose.
+        /// How many more tasks the pass may claim just to close them.
         var closesLeft = Stealer.windowCount
         /// The room kept for multi-node tasks; ignored while room is kept for a single-node task.
         var withheld: Resources?

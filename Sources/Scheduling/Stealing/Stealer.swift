@@ -3,7 +3,7 @@ package import Table
 
 /// Decides which tasks a node asks for, and when, without using table, lock or membership.
 ///
-/// `Scheduler` offers it unattended tasks, and asks the lock for the tasks it chooses. Large-scale
+/// `Scheduler` offers it the tasks that no node runs, and claims the ones it chooses. Large-scale
 /// studies drive this same type (`Docs/Studies.md`, "Fidelity"), so all stealing decisions belong
 /// here.
 package struct Stealer: Sendable {
@@ -14,7 +14,7 @@ package struct Stealer: Sendable {
     private var free: FreeResources
     /// The node's position among the nodes that could take tasks.
     package var ring: CandidateRing
-    /// What unmeasured tasks add to the load in the steal delay: `SlowStart.cpuMillis`.
+    /// The CPU load assumed for tasks not yet measured, in millicores; see `SlowStart.cpuMillis`.
     var unmeasuredMillis = 0
     private(set) var queue = QueueLines()
     /// The queue at which the next pass begins: `LineOrder.nextStart`.
@@ -23,7 +23,7 @@ package struct Stealer: Sendable {
     private var asked: [TaskID: (resources: Resources, reports: Int)] = [:]
     /// The room kept for a task that does not fit yet.
     private var kept: KeptRoom?
-    /// The earliest next search for an overtaken task that needs kept room.
+    /// The earliest time to search again for an overtaken task to keep room for.
     private var nextLook = Instant.zero
     /// When the earliest wait or backoff seen by the last pass ends.
     package private(set) var nextPass: Instant?
@@ -32,7 +32,7 @@ package struct Stealer: Sendable {
 
     /// How many claims one request to the lock may hold.
     package static let batchMax = 64
-    /// How many of a queue's oldest fitting, unpostponed candidates are compared.
+    /// How many tasks per queue are compared: the oldest that fit and are not postponed.
     package static let windowCount = StealQueue.windowCount
     /// For how many pressure reports a new task's unused memory stays reserved: 30 s, at one report
     /// every 2 s.
@@ -40,7 +40,7 @@ package struct Stealer: Sendable {
     /// The shortest time after which a denied claim is tried again.
     package static let retryAfterMin: Duration = .milliseconds(50)
 
-    /// A node without tasks.
+    /// Makes the stealer of an idle node.
     package init(
         policy: StealPolicy, capacity: Resources, ring: CandidateRing = CandidateRing()
     ) {
@@ -76,28 +76,28 @@ package struct Stealer: Sendable {
     /// A candidate's queue key; `nil` for any other task.
     func key(of task: TaskID) -> QueueKey? { queue.key(of: task) }
 
-    /// How far the node is behind the first candidate of a task, in ranks.
+    /// How many ranks this node is behind a task's first-choice node.
     package func lag(for task: TaskID) -> Double { policy.lag(at: ring.place(for: task)) }
 
     /// How long this node waits for better-ranked nodes to claim a task.
     func rankDelay(for task: TaskID) -> Duration { policy.rule.shortestWait(lag: lag(for: task)) }
 
-    /// Adds an unattended task as a candidate; it must not be known yet.
+    /// Adds a task that no node runs as a candidate; `knows(task)` must be false.
     package mutating func offer(
         _ task: TaskID, resources: Resources, key: QueueKey = QueueKey(), at now: Instant,
         generator: SeededGenerator
     ) {
         let revision = queue.revision
         queue.insert(task, resources: resources, key: key, at: now, generator: generator)
-        // A new queue may have the top priority, so its task must not be overtaken even once.
+        // This new queue may have top priority: search at once, before its task is overtaken.
         if queue.revision != revision, !hasRoom(for: resources) { nextLook = .zero }
         isPassNeeded = true
     }
 
-    /// Offers a chunk of an array that could have been claimed for some time already.
+    /// Offers an array's chunk that has already been claimable for `waited`.
     ///
-    /// Only a few of an array's chunks are candidates at once. The wait counts from that earlier
-    /// time, as it would in a backlog of plain tasks, but the place in the order counts from `now`.
+    /// Only a few chunks are offered at a time. So `waited` counts towards the steal delay, as for
+    /// a queued plain task, but the chunk is queued as of `now`.
     mutating func offer(
         chunk: TaskID, resources: Resources, key: QueueKey, waited: Duration, at now: Instant,
         generator: SeededGenerator
@@ -132,12 +132,12 @@ package struct Stealer: Sendable {
         if kept?.task == task { kept = nil }
     }
 
-    /// Marks a task as a rank, so that passes skip it.
+    /// Marks a task as a rank of a multi-node task, which passes skip.
     mutating func markPlanned(_ task: TaskID) {
         queue.withLine(of: task) { $0.markPlanned(task) }
     }
 
-    /// Marks a task as held by a possibly absent node; it gets no kept room until offered again.
+    /// Marks a task as claimed by another node; no room is kept for it until it is offered again.
     mutating func markHeld(_ task: TaskID) {
         queue.withLine(of: task) { $0.markHeld(task) }
     }
@@ -215,8 +215,8 @@ package struct Stealer: Sendable {
             } else if kept == nil, let withheld = pass.withheld {
                 (unkept, isLending) = (room.left(after: withheld), true)
             }
-            // A backlog in another queue means that no node is idle. The steal delay is useless
-            // then, and would only let a later task take this room.
+            // If another queue has overdue tasks, no node is idle. Waiting out the steal delay
+            // would then only let a later task take this room.
             let backlog = pass.order.entries.first { $0.isOverdue && $0.line != entry.line }
             var found = best(in: entry.line, fitting: unkept, pass, backlog: backlog, at: now)
             let isBackfill = found == nil && isLending
@@ -230,14 +230,14 @@ package struct Stealer: Sendable {
                 if found.isChunk { pass.chunkLines.insert(entry.line) }
                 return Choice(found, isBackfill: isBackfill)
             }
-            // Stop here, so the array keeps its turn: the lock's answer refills its window.
+            // End the pass so that the array keeps its turn; more chunks follow the lock's reply.
             if pass.chunkLines.contains(entry.line), !asked.isEmpty { return nil }
             dropLines(from: &pass, with: entry, room: room, at: now)
         }
         return nil
     }
 
-    /// Drops a queue with nothing to claim from the pass, and all others that plainly have nothing.
+    /// Drops the exhausted queue `done` from the pass, and every other queue with nothing to claim.
     ///
     /// Dropping them one at a time would take quadratic time.
     private mutating func dropLines(
@@ -267,8 +267,8 @@ package struct Stealer: Sendable {
 
     /// The claimable task in a queue whose turn comes first on this node.
     ///
-    /// Ranks use the current membership: a starting node is offered its whole backlog before it
-    /// knows any peer, so with ranks fixed then, all nodes would ask for the same tasks.
+    /// Ranks are recomputed on each call. A starting node is offered its backlog before it knows
+    /// any peer, so ranks fixed at the offer would make all nodes ask for the same tasks.
     private mutating func best(
         in line: Int, fitting room: Resources, _ pass: Pass, backlog: LineOrder.Entry?,
         at now: Instant, among isIncluded: (TaskID, Instant) -> Bool = { _, _ in true }
@@ -287,7 +287,7 @@ package struct Stealer: Sendable {
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
             guard turn < bestTurn else {
-                // Younger tasks at this ring position or a later one can't win either.
+                // Skip younger tasks for which this node's ring position is no better.
                 if !candidate.isChunk { placeToBeat = place }
                 return true
             }
@@ -389,9 +389,10 @@ package struct Stealer: Sendable {
     /// The task that room is kept for.
     var favored: TaskID? { keptRoom?.task }
 
-    /// The tasks that this pass would overtake although they come first, the oldest of each size.
+    /// The tasks that don't fit and that this pass would overtake, the oldest of each size.
     ///
-    /// Empty within `lookInterval` of the last search. While room is kept, only higher priorities.
+    /// Empty within `lookInterval` of the last search. If room is already kept for a task, only
+    /// higher priorities count.
     package mutating func passedTasks(in pass: Pass, lead: Duration? = nil, at now: Instant)
         -> [PassedTask]
     {
@@ -413,7 +414,7 @@ package struct Stealer: Sendable {
         return passed
     }
 
-    /// The tasks that don't fit and that a rank of this priority might overtake; rate-limited.
+    /// The tasks that don't fit and that a multi-node task might overtake; rate-limited.
     mutating func passedTasks(byRankOf priority: Int32, lead: Duration, at now: Instant)
         -> [PassedTask]
     {
@@ -435,7 +436,7 @@ package struct Stealer: Sendable {
         if let known = kept?.backfillEnd { kept?.backfillEnd = min(known, end) }
     }
 
-    /// How often the node looks for tasks that are passed over, at most.
+    /// The minimum interval between searches for overtaken tasks.
     static let lookInterval: Duration = .seconds(1)
 
     /// Reserves resources for one of the node's tasks.
@@ -456,7 +457,7 @@ package struct Stealer: Sendable {
     /// How far a container exceeds its reservation.
     func overuse(of container: ContainerID) -> Resources { free.overuse[container] }
 
-    /// A container has ended: it uses nothing any more.
+    /// Forgets an ended container's excess use.
     mutating func endOveruse(of container: ContainerID) { free.overuse.remove(container) }
 
     /// Records the driver's report of the machine's free memory and disk.
@@ -468,9 +469,9 @@ package struct Stealer: Sendable {
     /// Whether the node takes no tasks for a while, since it could not make a container.
     package var isBackingOff: Bool { free.backoffEnd != nil }
 
-    /// Backs off after a failed container creation; returns the length, or `nil` during a backoff.
+    /// Starts a backoff after a failed container creation; returns its length, or `nil` if in one.
     ///
-    /// Otherwise the node would stay the least loaded, and fail its way through the whole queue.
+    /// Otherwise the node would stay the least loaded, and claim and fail every queued task.
     mutating func couldNotMake(at now: Instant) -> Duration? {
         let backoff = free.backOff(at: now)
         if backoff != nil { isPassNeeded = true }

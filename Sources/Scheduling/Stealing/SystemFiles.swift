@@ -3,7 +3,7 @@ import Gossip
 package import Model
 import Table
 
-/// Tracks whether this node has the system files that open tasks' software needs.
+/// Tracks whether this node has the system files that unfinished tasks need.
 ///
 /// Tasks with the same list of files share one answer. The driver checks one list at a time: a new
 /// list at once, and all lists with each housekeeping, since files are installed and removed while
@@ -69,7 +69,7 @@ package struct SystemFiles: Sendable {
         return list.isEmpty ? [] : needs[list]?.missing
     }
 
-    /// The missing files to gossip for queued tasks, taken round-robin from the tasks.
+    /// The missing files of queued tasks, for gossip; the capped list takes from each task in turn.
     package var missingForQueued: [String] {
         let ranked = needs.values.filter { !$0.queued.isEmpty }
             .flatMap { ($0.missing ?? []).enumerated().map { ($0.offset, $0.element) } }
@@ -87,7 +87,7 @@ package struct SystemFiles: Sendable {
         guard takesTasks else { return }
         guard let record, record.outcome == nil else { return forget(task) }
         let list = record.spec.hostFiles
-        // Two submissions with one ID may have different specs, until the merge keeps one.
+        // A task's file list can change when two submissions with the same ID are merged.
         if !lists.isEmpty, lists[task] != list { forget(task) }
         guard !list.isEmpty else { return }
         if needs[list] == nil { due.append(list) }

@@ -1,10 +1,10 @@
 import CRDT
 package import Model
 
-/// How a chunk ended, by its committed close.
+/// How a chunk ended, according to the lock.
 ///
-/// A chunk has one close. If a recovered lock commits a second one, the case listed later wins, so
-/// a chunk that once counted as ended for the concurrency limit always does.
+/// If a recovered lock closes a chunk a second time, the later case wins. So the concurrency limit
+/// never counts an ended chunk as running again.
 package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
     /// The chunk was closed because its array was stopped.
     case stopped
@@ -15,7 +15,7 @@ package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
     /// All of the chunk's members succeeded.
     case complete
 
-    /// The end that an outcome stands for.
+    /// Converts an outcome's kind.
     package init(_ kind: TaskOutcome.Kind) {
         switch kind {
         case .canceled: self = .stopped
@@ -59,14 +59,14 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
     /// The runs in rising order; adjacent chunks with the same end form one run.
     package private(set) var runs: [Run] = []
 
-    /// The most runs; a join that needs more changes nothing.
+    /// The limit on `runs.count`; a merge that would exceed it is ignored.
     ///
     /// The limits on failed, running and stopped chunks keep a real array below it.
     static let runsMax = 1 << 17
     /// The largest encoded summary: with two million chunks, runs average under three bytes.
     static let sizeBytesMax = 3 * runsMax
 
-    /// Makes a summary without ends.
+    /// Makes an empty summary.
     init() {}
 
     /// Whether no chunk has ended.
@@ -147,7 +147,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
 }
 
 extension ArraySummary: WireCodable {
-    /// Writes each run's distance from the one before, and its length together with its end.
+    /// Writes each run as its gap from the previous run, then its length and `ChunkEnd`.
     package func encode(into writer: inout ByteWriter) {
         var next = 0
         writer.list(runs) { writer, run in

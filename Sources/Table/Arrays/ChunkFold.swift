@@ -2,7 +2,7 @@ import Model
 
 /// The results of closed chunks that are not yet in their array's summary and result pages.
 struct ChunkFold {
-    /// The ends that the summary lacks.
+    /// How the chunks that are missing from the summary ended.
     private(set) var summary = ArraySummary()
     /// The results that each page lacks, by position.
     private(set) var pages: [Int: [Int: ChunkResult]] = [:]

@@ -2,7 +2,7 @@ package import Model
 
 /// What is kept of an ended chunk after its row is gone: its outcome and its last attempt.
 package struct ChunkResult: Hashable, Sendable {
-    /// The token of the last attempt, or else of the close.
+    /// The last attempt's token, or the closing claim's if no attempt is known.
     package var token: FencingToken?
     /// The node of the last attempt; `nil` if that attempt's row was not known.
     package var node: NodeID?
@@ -22,7 +22,7 @@ package struct ChunkResult: Hashable, Sendable {
     /// The outcome's reason without the file trees, which take twice the space as text.
     private var remark: OutcomeReason = ""
 
-    /// Makes a result that says nothing about an attempt.
+    /// Makes a result without attempt details.
     init(_ outcome: TaskOutcome) {
         var outputs = outcome.reason.outputs
         (end, exit) = (ChunkEnd(outcome.kind), outcome.exit)
@@ -31,7 +31,7 @@ package struct ChunkResult: Hashable, Sendable {
         remark = OutcomeReason(outcome.reason.text, outputs: outputs, gpus: outcome.reason.gpus)
     }
 
-    /// The result of a closed chunk; `nil` for an open one, and one that was stopped before it ran.
+    /// The result of a closed chunk; `nil` if it is open, or was stopped before it ran.
     init?(of chunk: TaskRecord) {
         guard let close = chunk.close else { return nil }
         self.init(chunk.outcomeWithOutputs ?? close.outcome)
@@ -58,7 +58,7 @@ package struct ChunkResult: Hashable, Sendable {
     /// The GPUs of the last attempt.
     var gpus: GPUUsage? { remark.gpus }
 
-    /// Whether the chunk left outputs, or a checkpoint without completing.
+    /// Whether the chunk left output files, or did not complete but left a checkpoint.
     var hasResults: Bool { files != nil || end != .complete && remark.outputs.checkpoint != nil }
 
     /// The committed outcome.
@@ -68,10 +68,9 @@ package struct ChunkResult: Hashable, Sendable {
             reason: OutcomeReason(remark.text, outputs: outputs, gpus: gpus))
     }
 
-    /// Whether this result replaces another one of the same chunk; a total order.
+    /// Whether this result replaces `other`, a result of the same chunk; a total order.
     ///
-    /// Nodes that know the close may still differ in what they know of the attempt. The one that
-    /// knows more wins.
+    /// Nodes may know different details of the attempt; the more detailed result wins.
     func outranks(_ other: ChunkResult) -> Bool {
         guard self != other else { return false }
         guard rank == other.rank else { return rank > other.rank }

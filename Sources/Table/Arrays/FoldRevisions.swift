@@ -1,10 +1,9 @@
 import CRDT
 
-/// The table revision at which each recent change of an array or a result page was applied.
+/// The table revision of each recent change to an array or a result page.
 ///
-/// A record's own revision only dates its latest change. That is too coarse to tell what a peer
-/// has: a chunk is collected once an earlier change of its array is stable, even while later
-/// changes keep coming.
+/// A chunk is collected once every peer has the change that folded it. The array's own revision
+/// can't show that: it dates only the latest change, and changes keep coming.
 struct FoldRevisions: Sendable {
     private var revisions: [Dot: UInt64] = [:]
 

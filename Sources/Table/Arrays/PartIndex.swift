@@ -3,7 +3,7 @@ import Model
 /// Indexes each array's parts (chunks and result pages), and closed chunks awaiting collection.
 ///
 /// A closed chunk is "unfolded" until the summary and a page hold its result. A complete or stopped
-/// one is then "folded", and is collected once the table's revision of that moment is stable.
+/// chunk is then "folded", and is collected once every peer has that change.
 struct PartIndex: Sendable {
     private struct Row: Sendable {
         var id: TaskID
@@ -22,7 +22,8 @@ struct PartIndex: Sendable {
         var kept = PartCost()
     }
 
-    /// Above this many kept rows per array, a `KeptFolder` alone no longer keeps a chunk's row.
+    /// The limit on an array's kept rows, above which a `KeptFolder` no longer prevents a chunk's
+    /// collection.
     static let folderRowsMax = 4_096
 
     private var arrays: [TaskID: Parts] = [:]
@@ -30,7 +31,7 @@ struct PartIndex: Sendable {
     private var collectable: Set<TaskID> = []
     /// The arrays whose unfolded chunks may have been folded by the present event.
     private var unchecked: Set<TaskID> = []
-    /// Since when parts wait for their array's record.
+    /// For each missing array, when its parts began to wait for it.
     private var orphans: [TaskID: Instant] = [:]
     private(set) var total = PartCost()
     /// The cost of the parts that are kept for as long as their arrays.
@@ -128,7 +129,7 @@ struct PartIndex: Sendable {
         collectable.insert(chunk.array)
     }
 
-    /// The chunks whose fold was seen up to a revision; the lowest numbers of each array first.
+    /// The chunks that were folded by `revision`, each array's in rising order.
     mutating func folded(upTo revision: UInt64, atMost count: Int) -> [TaskID] {
         collectable = collectable.filter { arrays[$0]?.folded.isEmpty == false }
         var found: [TaskID] = []
@@ -195,7 +196,7 @@ struct PartIndex: Sendable {
 }
 
 extension TaskRecord {
-    /// Whether an earlier attempt left files that the resumed last attempt may not have rewritten.
+    /// Whether an earlier attempt left files that a resumed attempt may not write again.
     fileprivate var hasFilesBeforeResume: Bool {
         !checkpoints.isEmpty && attempts.dropLast().contains { $0.outputs.files != nil }
     }

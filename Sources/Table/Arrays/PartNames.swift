@@ -35,7 +35,7 @@ package struct PartNames: Hashable, Sendable {
         birth(UInt64(ArraySpec.chunkCountMax + number) + 1)
     }
 
-    /// A dot that no part has; it is collected only together with the array.
+    /// An extra dot that is collected with the array, to mark the whole array as collected.
     var collectionMark: BirthDot { birth(PartNames.sequences.upperBound) }
 
     private func birth(_ sequence: UInt64) -> BirthDot {

@@ -3,8 +3,8 @@ package import Model
 
 /// The results of consecutive chunks: a grow-only map by position on the page.
 ///
-/// Entries stay encoded in memory, at about 20 bytes each beside their trees, because every node
-/// keeps one for each chunk of every array.
+/// Every node keeps an entry for every chunk, so entries stay encoded in memory, at about 20 bytes
+/// each plus their file trees.
 package struct ResultPage: Lattice, Hashable, Sendable {
     /// A result and its place on the page.
     package typealias Entry = (position: Int, result: ChunkResult)
@@ -13,7 +13,7 @@ package struct ResultPage: Lattice, Hashable, Sendable {
     private var positions = SIMD4<UInt64>()
     /// The results in rising order of their positions.
     private var bytes: [UInt8] = []
-    /// Whether any of the chunks has left something to fetch.
+    /// Whether any chunk left files to fetch.
     private(set) var hasResults = false
 
     /// How many chunks a page covers.

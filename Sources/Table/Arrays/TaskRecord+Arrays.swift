@@ -25,7 +25,7 @@ extension TaskRecord {
         }
     }
 
-    /// How long a chunk of several members may run beyond their timeouts and grace periods.
+    /// Extra time in a chunk's timeout, on top of its members' timeouts and grace periods.
     static let chunkTimeoutMargin: Duration = .seconds(10)
     /// The most bytes by which a chunk's spec is longer than its array's.
     static let chunkSpecGrowthBytesMax = 64
@@ -43,7 +43,7 @@ extension TaskRecord {
     /// Whether chunk results are merged into this record, so that it may change continuously.
     var takesResults: Bool { isResultPage || spec.array != nil }
 
-    /// One of this array's chunks before anything has happened to it; `nil` if there is no such chunk.
+    /// A new, queued record for one of this array's chunks; `nil` if out of range.
     package func queuedChunk(_ number: Int) -> TaskRecord? {
         guard let array = spec.array, (0..<array.chunkCount).contains(number) else { return nil }
         var chunk = ChunkSpec(
@@ -64,7 +64,7 @@ extension TaskRecord {
 
     /// One of this array's result pages, empty.
     func emptyPage(_ number: Int) -> TaskRecord {
-        // A spec without a command cannot be decoded.
+        // A dummy command: the decoder rejects a spec without one.
         var spec = TaskSpec(command: ["results"])
         spec.arrayRole = .results(array: id, page: number)
         let names = PartNames(array: id)

@@ -5,15 +5,15 @@ package import Model
 extension TaskTable {
     /// New arrays are refused once ended tasks and chunks take this many bytes in the lock.
     ///
-    /// History keeps 36 MiB, and at 48 MiB the lock stops every task.
+    /// The history may use 36 MiB; at 48 MiB the lock is full, which stops every task.
     static let lockSizeBytesForArraysMax = 40 << 20
     /// At this many bytes in the lock, no further chunk starts until some are collected.
     static let lockSizeBytesForChunksMax = 44 << 20
 
-    /// All that is known about a chunk; `nil` when there is no such chunk here.
+    /// A chunk's record, rebuilt if needed; `nil` if the chunk is unknown.
     ///
-    /// A chunk without a closed row is rebuilt from its page, its open row or the summary, in this
-    /// order, or else as queued. The array's close lists the members canceled before they started.
+    /// The sources, best first: closed row, result page, open row, summary; with none, the chunk is
+    /// queued. The array's close lists the members canceled before they started.
     package func chunk(_ id: ChunkID) -> TaskRecord? {
         let known = knownChunk(id)
         guard let array = tasks[id.array], let cancels = array.outcome?.reason.cancels,
@@ -61,7 +61,7 @@ extension TaskTable {
     /// Whether an array has closed chunks here whose results its summary or pages lack.
     package func hasUnfoldedChunks(of array: TaskID) -> Bool { parts.hasUnfolded(array) }
 
-    /// Whether a chunk was collected; that says nothing about its result.
+    /// Whether a chunk's row was collected; its result may still exist.
     package func isCollected(_ id: ChunkID) -> Bool {
         isCollected(PartNames(array: id.array).birth(ofChunk: id.number))
     }
@@ -109,7 +109,7 @@ extension TaskTable {
         return nil
     }
 
-    /// Why arrays and multi-node tasks are refused, if `collected` has too many intervals.
+    /// The error for new arrays and multi-node tasks if `collected` has too many intervals.
     package var intervalRefusal: String? {
         guard collected.intervalCount >= configuration.intervalsMax / 2 else { return nil }
         return "the cluster's record of removed tasks is half full, and the rest is reserved "
@@ -118,7 +118,7 @@ extension TaskTable {
 }
 
 extension TaskOutcome {
-    /// The outcome of a member that must not run: failed, since a canceled chunk stops its array.
+    /// A canceled member's outcome; it is `failed`, as `canceled` would stop the whole array.
     package init(canceledMember cause: String) {
         self.init(
             kind: .failed, exit: ExitStatus(code: 125),

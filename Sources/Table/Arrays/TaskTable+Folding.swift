@@ -17,9 +17,9 @@ extension TaskTable {
         joinOwn(delta, at: now)
     }
 
-    /// Writes a chunk's close, and creates the chunk's row with it if there is none.
+    /// Writes a chunk's close, creating its row if needed.
     ///
-    /// A collected chunk gets no row again, but its result is kept: the nodes that knew it may be gone.
+    /// A collected chunk gets no new row, but its result is folded, as no other node may have it.
     mutating func close(chunk id: ChunkID, _ close: TaskRecord.Close, at now: Instant) {
         if let task = parts.id(of: id) { return self.close(task, close, at: now) }
         guard let array = tasks[id.array], var chunk = array.queuedChunk(id.number) else { return }
@@ -40,7 +40,7 @@ extension TaskTable {
     /// Adds these chunks' results to the summary and pages, where missing.
     mutating func fold(_ chunks: [TaskRecord], into array: TaskRecord, at now: Instant) {
         let lacking = compare(chunks, with: array)
-        // Pages first: a peer that sees an end in the summary then has the outputs too.
+        // Write pages first, so a peer that sees a chunk as ended also has its outputs.
         for (number, results) in lacking.pages.sorted(by: { $0.key < $1.key }) {
             let folded = TaskRecord.Folded(page: ResultPage(results))
             if let page = parts.id(ofPage: number, of: array.id) {

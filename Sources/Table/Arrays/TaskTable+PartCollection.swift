@@ -1,11 +1,11 @@
 import CRDT
 package import Model
 
-/// Collection of chunks and result pages.
+/// Garbage collection of chunks and result pages.
 ///
-/// A complete or stopped chunk is collected once every peer has its result. Other parts are
-/// collected with their array, and so is a chunk that has resumed from a checkpoint or may have a
-/// kept folder, to keep those files.
+/// A complete or stopped chunk is collected once every peer has its result, unless it resumed from
+/// a checkpoint or may have a kept folder, whose files must stay. All other parts are collected
+/// with their array.
 extension TaskTable {
     /// Whether an array was collected with all its parts.
     package func isCollected(array: TaskID) -> Bool {
@@ -15,7 +15,8 @@ extension TaskTable {
     /// Drops the chunks whose results every peer has, and parts whose array never arrives.
     mutating func collectParts(stable: UInt64, _ io: inout TableIO) {
         foldRevisions.forget(upTo: stable)
-        // Wait until all peers have the row: the leader must drop it to free the lock's entry.
+        // Wait until all peers have the row: the lock frees the chunk's entry only when the leader
+        // collects its own copy of the row.
         let due = parts.folded(upTo: stable, atMost: TaskTable.collectedAtOnceMax)
             .compactMap { tasks[$0] }
             .filter { $0.revision <= stable && hasRoom(forCollected: $0.births) }
@@ -44,14 +45,14 @@ extension TaskTable {
         for chunk in dropped { remove(chunk, &io) }
     }
 
-    /// Collects all dots that an array's parts can have, and drops the parts that are here.
+    /// Marks all of an array's possible parts as collected, and drops their records.
     mutating func dropParts(of array: TaskID, _ io: inout TableIO) {
         guard !configuration.mutation.isOn(.keepsPartsOfCollectedArrays) else { return }
         collect(PartNames.sequences, of: PartNames(array: array).origin)
         for part in partRows(of: array) { remove(part, &io) }
     }
 
-    /// Deals with parts whose array has arrived at last, or was lost with the only disks that had it.
+    /// Cleans up parts that waited for their array, once it has arrived or the wait timed out.
     private mutating func reviewOrphans(_ io: inout TableIO) {
         let wait = max(configuration.retention, TableConfiguration.stallWait)
         let arrays = parts.takeAwaited { [tasks] id, since in

@@ -26,14 +26,13 @@ enum PushReach: Hashable, Sendable {
 /// again, using its own member list. So every node receives a change once, after log(n) steps, or
 /// twice at most where member lists differ.
 ///
-/// Source: El-Ansary et al., "Efficient Broadcast in Structured P2P Networks" (IPTPS 2003), with
-/// random heads, so that a node that has just failed does not hide the same part of the ring from
-/// every change.
+/// Source: El-Ansary et al., "Efficient Broadcast in Structured P2P Networks" (IPTPS 2003). Relays
+/// are random here, so that a failed node does not always cut off the same nodes.
 package struct PushSpan: Hashable, Sendable {
     var lower: NodeID
     var upper: NodeID
 
-    /// A part of a span, and the node that forwards to it.
+    /// A subrange of a span, and its relay node.
     package struct Part: Hashable, Sendable {
         /// The node that receives the push and forwards it to the rest of the part.
         package var head: NodeID
@@ -53,10 +52,10 @@ package struct PushSpan: Hashable, Sendable {
             upper: next > 0 ? peers[next - 1] : last)
     }
 
-    /// Divides the span among about `count` of its nodes.
+    /// Divides the span into about `count` parts, each with a relay node (its head).
     ///
-    /// Each of the sorted `peers` in the span is in one part. No part includes or crosses `node`,
-    /// which may add a part. Each part's head is random, unless the part contains `first`.
+    /// `peers` must be sorted. The span is also split at `node`, which may add a part. Heads are
+    /// random, except that `first` heads its own part.
     package func divided(
         among count: Int, of peers: [NodeID], around node: NodeID, first: NodeID? = nil,
         using random: inout SeededGenerator

@@ -51,14 +51,14 @@ struct TableSubmission: Sendable {
     var holders: Set<NodeID> = []
     /// How many resend checks have found too few copies.
     var looks = 0
-    /// The check at which the submission is resent.
+    /// The number of the check that resends the submission.
     ///
-    /// The first check is skipped: it comes too soon after the original push.
+    /// Check 1 is skipped: it comes too soon after the original push.
     private(set) var nextPush = 2
 
     var copies: Int { (isOnOwnDisk ? 1 : 0) + holders.count }
 
-    /// Schedules the next resend: with exponential backoff, or next check if peers were left out.
+    /// Schedules a resend: with exponential backoff, or at the next check if `isWhole` is false.
     mutating func wasPushed(toAll isWhole: Bool) {
         nextPush = isWhole ? max(2, 2 * looks) : min(nextPush, looks + 1)
     }

@@ -6,12 +6,12 @@ struct TablePush: Sendable {
     private static let diskRefusal = "the disk refused the write"
 
     private var lastPush = Instant.zero
-    /// When the changes that wait are pushed; `nil` when there are none.
+    /// When to push the pending changes; `nil` if there are none.
     private var due: Instant?
     private(set) var submissions: [TaskID: TableSubmission] = [:]
     private var copyBudget = CopyBudget()
     private(set) var acks: [UInt64: [TaskID]] = [:]
-    /// Starts at random, so that acks meant for an earlier daemon process match nothing.
+    /// The last ack number; starts at random, so that acks for an earlier process don't match.
     private var lastAck: UInt64
     /// When all pending submissions are next checked for a resend.
     private var nextResend: Instant?
@@ -29,7 +29,7 @@ struct TablePush: Sendable {
     ///
     /// - Returns: Whether the outbox was pushed, and is to be emptied.
     mutating func flush(_ outbox: TableOutbox, _ table: TaskTable, _ io: inout TableIO) -> Bool {
-        // The waiting changes may have been dropped with their tasks.
+        // Clear the deadline first: collection may have emptied the outbox.
         due = nil
         guard !outbox.isEmpty else { return false }
         let earliest = lastPush + io.configuration.pushInterval
@@ -38,7 +38,7 @@ struct TablePush: Sendable {
             return false
         }
         var own = deltas(in: outbox.own, table)
-        // Peers forward these unchanged, so name the node that a direct push leaves implicit.
+        // Patches omit their sender's ID; add it, since relays forward them unchanged.
         if !io.hasFewPeers { own = own.map { $0.passedOn(from: io.node) } }
         send(own, to: io.everybody(for: own), &io)
         if !io.hasFewPeers { seekCopies(of: needingMoreThanHeads(in: own), table, &io) }
@@ -75,7 +75,8 @@ struct TablePush: Sendable {
         guard !targets.isEmpty, !deltas.isEmpty else { return }
         let parts = TablePart.divide(deltas, sizeBytesMax: TableConfiguration.messageSizeBytesMax)
         for part in parts {
-            // Ask for acks only for whole submissions: a peer can't store a partial one.
+            // Request acks only for deltas that include the submission; without it, a peer can't
+            // store the task.
             let ack = drawAck(for: part.submitted.filter { submissions[$0] != nil })
             var message: (reach: PushReach, bytes: [UInt8])?
             for (peer, reach) in targets {
@@ -109,8 +110,7 @@ struct TablePush: Sendable {
         nextResend = nextResend ?? io.now + io.configuration.resendInterval
     }
 
-    /// The new tasks that need more copies than the broadcast's direct receivers, which alone send
-    /// acks.
+    /// The new tasks that need more acks than a broadcast yields: only its first hop sends any.
     private func needingMoreThanHeads(in deltas: [TaskDelta]) -> [TaskID] {
         deltas.filter { delta in
             let wanted = submissions[delta.id]?.wantedCopies ?? 0
@@ -138,7 +138,7 @@ struct TablePush: Sendable {
             for index in chosen.prefix(paid) { lots[index].append(id) }
             submissions[id]?.wasPushed(toAll: paid == chosen.count)
         }
-        // Peers that have these tasks already do not forward them.
+        // Receivers forward the tasks that are new to them, except in a small cluster.
         let reach: PushReach = io.hasFewPeers ? .none : .rumour(hops: TableConfiguration.hopsMax)
         var begin = 0
         while begin < order.count {
@@ -162,7 +162,7 @@ struct TablePush: Sendable {
         return confirmed
     }
 
-    /// These records are on the local disk.
+    /// Records that these tasks are on the local disk.
     mutating func storedLocally(_ ids: [TaskID], _ table: TaskTable, _ io: inout TableIO) {
         for id in ids
         where submissions[id]?.isOnOwnDisk == false && table.tasks.position(of: id) != nil {
@@ -171,11 +171,10 @@ struct TablePush: Sendable {
         }
     }
 
-    /// The local write of a task has failed.
+    /// Handles a failed local write of a submission.
     ///
-    /// Copies on other nodes' disks still count; without peers the submission fails. A copy that
-    /// reached a node anyway is not withdrawn: the client may have retried there, and been told
-    /// that the task is stored.
+    /// Copies on peers' disks still count; without peers the submission fails. Copies already sent
+    /// are not withdrawn: the client may have retried on such a peer, and succeeded.
     mutating func refusedLocally(_ id: TaskID, _ io: inout TableIO) {
         guard submissions[id] != nil else { return }
         if io.peers.isEmpty {
@@ -218,7 +217,7 @@ struct TablePush: Sendable {
                 lacking.append((submission.nextPush, id))
             }
         }
-        // Most overdue first: the budget may not cover all.
+        // Most overdue first: the byte budget may run out.
         lacking.sort { ($0.look, $0.id) < ($1.look, $1.id) }
         seekCopies(of: lacking.map(\.id), table, &io)
         nextResend = submissions.isEmpty ? nil : io.now + io.configuration.resendInterval
@@ -258,7 +257,7 @@ extension TableIO {
 
     /// The direct receivers of a push: all peers if they are few, else a few relays.
     ///
-    /// The first new task also goes directly to its first candidate, which may claim it at once.
+    /// The relays include the node that is ranked first to claim the push's first new task.
     fileprivate mutating func everybody(for deltas: [TaskDelta]) -> [Target] {
         guard !hasFewPeers else { return peers.map { ($0, .none) } }
         guard let span = PushSpan.all(peers, around: node) else { return [] }

@@ -2,8 +2,8 @@ package import Model
 
 /// The IDs and submission dots of a task's ranks.
 ///
-/// They follow from the task's ID alone, and not from the attempt. So the lock itself keeps a rank
-/// from starting while an earlier attempt's copy may run, whatever the new rank 0 knows.
+/// They depend only on the task's ID, so all attempts claim the same IDs. The lock thus keeps a
+/// rank from starting while it may still run for an earlier attempt.
 package struct RankNames: Hashable, Sendable {
     private let task: TaskID
 
@@ -12,12 +12,12 @@ package struct RankNames: Hashable, Sendable {
         self.task = task
     }
 
-    /// The ID of a rank: the task's own for rank 0, else a UUID of version 8 with the task's time.
+    /// A rank's ID: the task's for rank 0, else a version 8 UUID with the task's timestamp.
     package func id(of number: Int) -> TaskID {
         number == 0 ? task : TaskID(beside: task, bits: hash(number))
     }
 
-    /// The submission dot of a rank other than 0; those of one task form one interval.
+    /// The submission dot of a rank other than 0; a task's ranks get consecutive dots.
     func birth(of number: Int) -> BirthDot {
         BirthDot(origin: BootID(hash(0).high), sequence: UInt64(number))
     }

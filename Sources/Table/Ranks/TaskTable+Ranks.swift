@@ -14,7 +14,7 @@ extension TaskRecord {
     /// The numbers of this task's other ranks; none for any other record.
     package var otherRanks: Range<Int> { 1..<(spec.leadsRanks ? spec.rankCount : 1) }
 
-    /// Whether losing rank 0 ends the task, which must then be closable without free room.
+    /// Whether the task won't rerun if rank 0 is lost; a node then needs no room to close it.
     package var endsWithRankZero: Bool {
         guard spec.leadsRanks, state != .queued, let row = latestAttempt else { return false }
         return !spec.runsAgain(after: .loss, row.count)
@@ -23,12 +23,12 @@ extension TaskRecord {
     /// An ended task's approximate size in the lock, including its ranks, which are freed with it.
     var lockSizeBytesWithRanks: Int { isRank ? 0 : (close?.lockSizeBytes ?? 0) * spec.rankCount }
 
-    /// The row of this claim.
+    /// The attempt with this token.
     package func row(_ token: FencingToken) -> AttemptRow? { attempts.last { $0.token == token } }
 
-    /// A rank's claim for one attempt of its task: the one that ran, or else the last.
+    /// This rank's row for an attempt of its task: the row that started, or else the last.
     ///
-    /// A node with a stale table may claim a rank that has ended, and be lost with that claim.
+    /// There may be several, since a node with a stale table may claim an ended rank again.
     package func row(serving attempt: FencingToken) -> AttemptRow? {
         attempts.last { $0.started != nil && $0.reason.rankZero == attempt }
             ?? attempts.last { $0.reason.rankZero == attempt }
@@ -36,8 +36,8 @@ extension TaskRecord {
 
     /// The submission of one of this task's other ranks.
     ///
-    /// Only rank 0 decides when the rank runs. The rank's claim takes the variables, dependencies
-    /// and checkpoint from the task's record.
+    /// It omits variables, dependencies and checkpoint, which the rank's node reads from the task's
+    /// record. Only rank 0 decides when the rank runs.
     fileprivate func submission(ofRank number: Int) -> Submission {
         var spec = spec
         spec.ranks?.part = RankSpec.Part(task: id, birth: birth, number: number)
@@ -94,7 +94,7 @@ extension TaskTable {
         return record.spec.owningTask != task
     }
 
-    /// Whether all rank results behind a task's outcome have arrived; its close may come first.
+    /// Whether an ended task's rank results have all arrived; they can lag behind its close.
     package func hasRankResults(of task: TaskRecord) -> Bool {
         guard task.spec.leadsRanks, let attempt = task.outcome?.reason.rankZero else { return true }
         return task.otherRanks.allSatisfy { number in

@@ -1,9 +1,9 @@
 import CRDT
 package import Model
 
-/// One attempt at a task, written by its holder; a merge keeps the greater row whole.
+/// One attempt at a task, written by its holder; a merge picks one version whole.
 ///
-/// Only the `lost` row of `ReleasedClaims` is written by another node.
+/// Only `ReleasedClaims` writes another node's row, to mark it `lost`.
 package struct AttemptRow: Hashable, Sendable {
     /// How far an attempt has come; a later phase outranks an earlier one.
     package enum Phase: UInt8, Hashable, Comparable, Sendable, CaseIterable {
@@ -54,7 +54,7 @@ package struct AttemptRow: Hashable, Sendable {
     package var session: SessionID
     /// The holder.
     package var node: NodeID
-    /// How often the task was tried, this attempt included unless it never ran.
+    /// The task's number of attempts so far; includes this one unless it never ran.
     package var count = AttemptCount.first
     /// The process's exit, once there is one.
     package var exit: ExitStatus?
@@ -88,7 +88,7 @@ package struct AttemptRow: Hashable, Sendable {
         get { remarks?.content.unknownTail ?? [] }
         set { remark { $0.unknownTail = newValue } }
     }
-    // Optionals would double the size, and a table has hundreds of thousands of rows.
+    // Not optionals: those would double the size, in hundreds of thousands of rows.
     private var claimedMilliseconds: Int64 = 0
     private var startedMilliseconds: Int64 = 0
     private var endedMilliseconds: Int64 = 0
@@ -141,7 +141,7 @@ package struct AttemptRow: Hashable, Sendable {
 }
 
 extension AttemptRow.Phase {
-    /// The state of a task that is in this phase, and does not run again.
+    /// The task's state if its last attempt is in this phase.
     package var state: TaskState {
         switch self {
         case .claimed, .starting: .claimed
@@ -196,7 +196,7 @@ extension AttemptRow {
         sum &+= Fingerprint.part(2, session.value)
         sum &+= Fingerprint.part(3, node.value.high) &+ Fingerprint.part(4, node.value.low)
         sum &+= Fingerprint.part(5, UInt64(count.used) << 32 | UInt64(count.failures))
-        // Times that are absent are zero, and told apart by `times`.
+        // An absent time hashes as zero; `times` distinguishes it from a real zero.
         sum &+= Fingerprint.part(6, UInt64(bitPattern: claimedMilliseconds))
         sum &+= Fingerprint.part(7, UInt64(bitPattern: startedMilliseconds))
         sum &+= Fingerprint.part(8, UInt64(bitPattern: endedMilliseconds))

@@ -1,11 +1,11 @@
 package import Model
 
-/// A task's set-aside checkpoints and its latest checkpoint remark; both are grow-only.
+/// A task's checkpoints that are excluded from automatic resume, and its latest remark.
 ///
-/// Release 0.3.0 merges an unknown field by keeping the larger encoding. So both are ordered by
-/// their bytes, which makes a join at least as large as its inputs.
+/// Both only grow. Release 0.3.0 merges this unknown field by keeping the larger encoding, so a
+/// merge here must never yield a smaller one.
 package struct CheckpointExtras: Hashable, Sendable {
-    /// A remark, and the attempt that made it.
+    /// A notice to the user about a checkpoint, and its attempt.
     package struct Remark: Hashable, Sendable {
         var token: FencingToken
         var remark: CheckpointRemark
@@ -20,7 +20,7 @@ package struct CheckpointExtras: Hashable, Sendable {
     /// Newest first.
     private(set) var setAside: [SetAsideCheckpoint] = []
 
-    /// Makes the extras of one change.
+    /// Makes a value with one update, for merging.
     package init(setAside: SetAsideCheckpoint? = nil, remark: Remark? = nil) {
         self.setAside = setAside.map { [$0] } ?? []
         self.remark = remark
@@ -100,7 +100,7 @@ extension SetAsideCheckpoint {
 }
 
 extension FencingToken {
-    /// Bytes that sort as tokens do.
+    /// An encoding whose byte order matches the order of tokens.
     var orderedBytes: [UInt8] {
         var writer = ByteWriter()
         writer.fixed64(UInt64(generation))

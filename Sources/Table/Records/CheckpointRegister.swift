@@ -5,13 +5,13 @@ package import Model
 /// Stored in the record because attempt rows are merged whole: in a row, a checkpoint could be
 /// replaced by an older one, or vanish with the row of a lost node.
 package struct CheckpointRegister: Hashable, Sendable {
-    /// The result of a try that recorded no checkpoint.
+    /// Records that a try to take a checkpoint stored nothing.
     package struct Note: Hashable, Sendable {
         /// The attempt that the note is about.
         package var token: FencingToken
-        /// From the same counter as the sequence numbers of checkpoints.
+        /// The try's sequence number, from the same counter as checkpoints.
         var sequence: UInt64
-        /// Why the try failed; release 0.3.0 writes `nil` to clear a warning if nothing changed.
+        /// Why the try failed; release 0.3.0 writes `nil` if the files were unchanged.
         var failure: CheckpointFailure?
 
         /// Makes a note.
@@ -39,7 +39,7 @@ package struct CheckpointRegister: Hashable, Sendable {
     /// The newest note about a checkpoint that was not stored.
     package private(set) var note: Note?
 
-    /// Makes the register of one change.
+    /// Makes a register with one update, for merging.
     package init(_ checkpoint: Checkpoint? = nil, note: Note? = nil) {
         checkpoints = checkpoint.map { [$0] } ?? []
         self.note = note
@@ -94,7 +94,7 @@ extension CheckpointRegister: WireCodable {
 }
 
 extension TaskRecord {
-    /// The stored checkpoints plus those named in attempts' results, which may arrive first.
+    /// The checkpoint register, plus checkpoints that so far only attempts' results mention.
     package var knownCheckpoints: CheckpointRegister {
         guard let settings = spec.checkpoint else { return CheckpointRegister() }
         var register = content.checkpoints?.content ?? CheckpointRegister()
@@ -105,7 +105,7 @@ extension TaskRecord {
         return register
     }
 
-    /// What an attempt can start from, best first: the task's own checkpoints, then a retry's start.
+    /// The checkpoints to resume from, best first: the task's own, then an inherited one.
     package var checkpoints: [Checkpoint] {
         guard let settings = spec.checkpoint else { return [] }
         return knownCheckpoints.checkpoints + (settings.start.map { [$0] } ?? [])

@@ -2,8 +2,8 @@ import CRDT
 
 /// A short list of dots in arrival order; four dots of up to two origins are stored inline.
 ///
-/// That usually covers an unfinished task, which one node submits and another runs. Most deltas
-/// have one dot.
+/// That usually fits an unfinished task: one node submits it and another runs it. Most deltas have
+/// one dot.
 struct DotList: Sendable {
     private var origins = InlineArray<2, UInt64>(repeating: 0)
     private var sequences = InlineArray<4, UInt64>(repeating: 0)

@@ -58,7 +58,7 @@ struct RowPatch: Hashable, Sendable {
         guard made == after else { return nil }
     }
 
-    /// Merges this patch (which yields `middle`) with `later`; `nil` unless that yields `row`.
+    /// Combines this patch, which yields `middle`, with `later`; `nil` if `row` would not result.
     func followed(by later: RowPatch, to row: AttemptRow, after middle: AttemptRow) -> RowPatch? {
         guard later.applied(to: middle) == row else { return nil }
         var both = self
@@ -68,7 +68,7 @@ struct RowPatch: Hashable, Sendable {
         both.started = later.started ?? started
         both.ended = later.ended ?? ended
         both.usage = later.usage ?? usage
-        // The end time would be relative to an outdated start time.
+        // `ended` is an offset from `started`, so a later change of `started` invalidates it.
         guard later.started == nil || later.ended != nil || ended == nil else { return nil }
         return both
     }

@@ -1,7 +1,7 @@
 import Model
 
 extension TaskDelta {
-    /// The tag that stands for all fields of later versions in simulations of upgrades.
+    /// The field tag with which upgrade simulations imitate a later version.
     private static let newerTag: UInt64 = 64
 
     /// Simulates a later version: adds an unknown field, and trailing bytes to the submission.

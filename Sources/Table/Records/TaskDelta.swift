@@ -70,8 +70,8 @@ struct TaskDelta: Hashable, Sendable {
 
     /// Merges in a later delta of the same task, so that both are sent as one.
     ///
-    /// Each list may grow to one above the message limit (`isReadable`). Further entries are
-    /// dropped, because the whole record is then sent instead.
+    /// Lists stop growing once they exceed the limit of `isReadable`, because the whole record is
+    /// then sent instead.
     mutating func absorb(_ later: TaskDelta) {
         boxedSubmission = boxedSubmission ?? later.boxedSubmission
         isCancelRequested = isCancelRequested || later.isCancelRequested

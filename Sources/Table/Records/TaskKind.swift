@@ -1,14 +1,13 @@
 package import Model
 
-/// What shared code needs to know about a kind of record.
+/// The properties that distinguish tasks, arrays, chunks, ranks and schedules in shared code.
 ///
-/// Each kind sets these values in its own folder; the defaults are those of a plain task. Other
-/// code reads a kind's own fields only where features meet, as in a dependency on an array's
-/// members.
+/// Each kind sets them in its own folder; the defaults describe a plain task. Other code reads a
+/// kind's own fields only where features meet, as in a dependency on an array's members.
 package struct TaskKind: Sendable {
     /// The task or array that the record is part of, and is listed under.
     package var owner: TaskID?
-    /// Whether the record has a task state, unlike a store or template for other records.
+    /// Whether the record has a task state; schedules and result pages have none.
     package var hasState = true
     /// Whether a node claims the record and runs a container for it.
     package var runs = true
@@ -38,7 +37,7 @@ extension TaskSpec {
     /// Whether the record counts against its submitter's limits.
     package var isLimited: Bool { !isPreemptible && kind.standsForItself }
 
-    /// Whether its node chooses and records checkpoints.
+    /// Whether the node that runs this task also records its checkpoints.
     package var takesCheckpoints: Bool { checkpoint != nil && kind.standsForItself }
 }
 
@@ -55,7 +54,7 @@ extension TaskRecord {
     /// The task or array whose queue position, dependencies and start time apply to this record.
     package var queueID: TaskID { kind.isFolded ? listedID : id }
 
-    /// Whether task lists show the record; a removed schedule's closing run is hidden.
+    /// Whether task lists show the record; the run that closes a removed schedule is hidden.
     package var isListed: Bool {
         let kind = kind
         return kind.owner == nil && kind.hasState && skip?.cause != .removed

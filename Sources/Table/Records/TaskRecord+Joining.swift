@@ -18,13 +18,13 @@ extension TaskRecord {
         var oldBirths: [BirthDot] = []
         /// Whether the record is new to the table.
         var isRecordNew = false
-        /// The submission that the record had before, if it has another one now.
+        /// The previous submission, if the delta replaced it.
         var replacedSubmission: Box<Submission>?
         /// Whether the record's summary, result page, result marks or kept folders have grown.
         var hasFolded = false
         /// Whether this delta closed the task.
         var isCloseNew = false
-        /// The close time that the record had before, if it has another one now.
+        /// The previous close time, if the delta replaced it.
         var replacedCloseTime: WallTime?
         /// The revision that the record had before.
         var revisionBefore: UInt64 = 0
@@ -33,7 +33,7 @@ extension TaskRecord {
         var isNews: Bool { hasGrown || !newDots.isEmpty }
     }
 
-    /// How a delta fits a record.
+    /// Whether a delta can be merged into a record.
     enum Fit {
         /// The delta was already merged.
         case repeated
@@ -64,7 +64,7 @@ extension TaskRecord {
 }
 
 extension TaskRecord.Content {
-    /// How a delta fits, before anything is changed.
+    /// Checks whether a delta can be merged.
     @inline(__always)
     func fit(of delta: TaskDelta, isStrict: Bool) -> TaskRecord.Fit {
         guard !delta.unplaced.isEmpty else { return .open }
@@ -177,8 +177,9 @@ extension TaskRecord.Content {
         updatePrints(isRestNew: isRestNew)
     }
 
-    /// Merges the write-once submission: in a conflict, keeps the one that sorts first, and the
-    /// birth dots of both.
+    /// Merges the write-once submission.
+    ///
+    /// If two submissions conflict, keeps the one that sorts first, and the birth dots of both.
     private mutating func join(
         _ theirs: Box<TaskRecord.Submission>, _ taken: inout TaskRecord.Taken
     ) -> Bool {
@@ -264,7 +265,7 @@ extension TaskRecord.Content {
 
     // MARK: Fingerprint
 
-    /// Updates the fingerprint, a sum over the parts, so that a change rehashes only its row.
+    /// Updates the fingerprint; it is a sum of hashes, so only changed parts are rehashed.
     mutating func updatePrints(isRestNew: Bool) {
         if isRestNew { restPrint = printOfRest() }
         var sum = restPrint
@@ -291,8 +292,9 @@ extension TaskRecord.Content {
 }
 
 extension TaskRecord.Submission {
-    /// Orders by bytes; but a schedule with an earlier start comes first, since its client may have
-    /// been promised the runs in between.
+    /// Orders conflicting submissions by schedule start, then by bytes.
+    ///
+    /// The earlier start wins, since a client may have been promised its runs.
     fileprivate func precedes(_ other: TaskRecord.Submission) -> Bool {
         let start = spec.schedule?.start.value ?? .max
         let otherStart = other.spec.schedule?.start.value ?? .max

@@ -3,9 +3,8 @@ package import Model
 extension TaskRecord {
     /// The committed outcome; if canceled or lost, with the outputs of the last attempt that ran.
     ///
-    /// Any node may close a canceled task without a holder (it awaited a restart, or the lease
-    /// expired), and that close lists no outputs. The closing node can't add them, since the
-    /// holder's row may arrive after the close. The lock closes a lost task in the same way.
+    /// A lost task, or a canceled one that no node holds, is closed by a node that may lack the
+    /// attempt's row. Such a close lists no outputs, so they are taken from the row here.
     package var outcomeWithOutputs: TaskOutcome? {
         guard var outcome, outcome.isCancel || outcome.kind == .lost,
             outcome.reason.outputs.isEmpty,
@@ -13,7 +12,7 @@ extension TaskRecord {
         else { return outcome }
         var outputs = row.outputs
         outputs.checkpoint = nil
-        // A chunk's result attributes its log to the newest attempt.
+        // Omit an older attempt's log: a chunk's result would show it as the newest one's.
         if row.token != latestAttempt?.token { outputs.log = nil }
         guard !outputs.isEmpty else { return outcome }
         outputs.isFromRow = true
@@ -23,7 +22,7 @@ extension TaskRecord {
 }
 
 extension TaskOutcome {
-    /// Whether the task was canceled, or one array member was, which counts as a failure.
+    /// Whether this is a cancellation, including an array member's, which is stored as `failed`.
     fileprivate var isCancel: Bool {
         if kind == .failed, case .memberCanceled = reason.cause { true } else { kind == .canceled }
     }

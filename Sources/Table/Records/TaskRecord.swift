@@ -5,7 +5,7 @@ package import Model
 ///
 /// A single reference with copy-on-write content, so the table changes its own records in place.
 package struct TaskRecord: Sendable {
-    /// What was fixed at submission.
+    /// The part of a record that is fixed at submission.
     package struct Submission: Hashable, Sendable {
         /// The accepting daemon's boot ID, and the submission's sequence number.
         var birth: BirthDot
@@ -65,7 +65,7 @@ package struct TaskRecord: Sendable {
         var cancel = RaisedFlag()
         /// The state under which the table's `stateCounts` includes the task.
         var countedState: TaskState?
-        /// `endSeenMinutes` is split to fit three bytes of padding, so it costs no memory.
+        /// The top byte of `endSeenMinutes`, which is split up to fit into struct padding.
         private var endSeenHigh: UInt8 = 0
         private var endSeenLow: UInt16 = 0
 
@@ -106,13 +106,13 @@ package struct TaskRecord: Sendable {
             set { change { $0.folded = newValue } }
         }
 
-        /// Whether a schedule is paused; `nil` until it first is.
+        /// Whether a schedule is paused; `nil` if it never was.
         var pause: Box<PauseRegister>? {
             get { rarities?.content.pause }
             set { change { $0.pause = newValue } }
         }
 
-        /// A task's checkpoints; `nil` until one is first tried.
+        /// A task's checkpoints; `nil` before the first try to take one.
         var checkpoints: Box<CheckpointRegister>? {
             get { rarities?.content.checkpoints }
             set { change { $0.checkpoints = newValue } }
@@ -173,8 +173,8 @@ package struct TaskRecord: Sendable {
     static let attemptsMax = Rows.capacity
     /// The most dots that a record keeps.
     ///
-    /// A peer that lacks an older dot is told that the dot is obsolete. It gets the record through
-    /// a newer dot, or when fingerprints are compared.
+    /// Dropped dots are reported to peers as obsolete. Peers still get the record through its newer
+    /// dots, or by comparing fingerprints.
     static let dotsMax = 64
     /// The most submission dots that a record keeps.
     static let birthsMax = 8

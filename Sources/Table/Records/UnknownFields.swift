@@ -24,7 +24,7 @@ struct UnknownFields: Lattice, Hashable, Sendable {
 
     init() {}
 
-    /// Reads what `ByteReader.fields` returned.
+    /// Decodes the frames from `ByteReader.fields`.
     init(frames: [UInt8]) throws(CodecError) {
         var reader = ByteReader(frames)
         while reader.remaining > 0 {

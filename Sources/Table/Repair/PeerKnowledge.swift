@@ -1,25 +1,24 @@
 import CRDT
 import Model
 
-/// The local revision up to which a peer is known to have all changes.
+/// Tracks up to which local revision a peer has all changes.
 ///
-/// A causal context that fits one page gives the revision at once. Larger ones are tracked per
-/// bucket: under constant change two contexts are never equal, so waiting for equality would block
-/// collection.
+/// Causal contexts too large for one message are compared and tracked bucket by bucket. Under
+/// constant change they are never equal as a whole, and waiting for that would block collection.
 struct PeerKnowledge: Sendable {
-    /// A bucket of dots whose first part has been compared.
+    /// The progress of a partly compared bucket of dots.
     private struct Beginning {
         var next: Dot
         var revision: UInt64
     }
 
-    /// The peer has all changes of this node up to this one.
+    /// The peer has all changes up to this local revision.
     private(set) var revision: UInt64 = 0
     /// The peer's revision for each bucket of dots; empty until a partial comparison.
     private var buckets: [UInt64] = []
     private var beginnings: [Int: Beginning] = [:]
 
-    /// The context that a lagging peer reports for its disk, and since when.
+    /// A lagging peer's persisted context, and since when it is unchanged.
     private struct Lag {
         var context: UInt64
         var since: Instant
@@ -31,7 +30,7 @@ struct PeerKnowledge: Sendable {
     /// Whether the peer is alive but no longer persists changes.
     var isStalled: Bool { lag?.isStall == true }
 
-    /// The peer's disk holds the same changes as this node's, up to a revision.
+    /// Notes that the peer's disk matches this node's at `revision`.
     mutating func agree(upTo revision: UInt64) {
         learn(upTo: revision)
         lag = nil
@@ -39,10 +38,10 @@ struct PeerKnowledge: Sendable {
 
     /// Notes that the peer's persisted context differs from this node's at `durableRevision`.
     ///
-    /// Every comparison sends a peer what it lacks. So however rarely nodes compare, only a stalled
-    /// disk keeps one context for `TableConfiguration.stallWait`.
+    /// Each comparison sends the peer what it lacks, so a context that stays unchanged for
+    /// `TableConfiguration.stallWait` means that the peer's disk is stalled.
     ///
-    /// - Returns: Whether the peer has stalled just now.
+    /// - Returns: Whether this call detected the stall.
     mutating func differ(
         holding context: UInt64, from durableRevision: UInt64, at now: Instant
     ) -> Bool {
@@ -50,7 +49,7 @@ struct PeerKnowledge: Sendable {
             lag = Lag(context: context, since: now)
             return false
         }
-        // If this node's own disk is the stalled one, the peer lacks nothing.
+        // A peer that has all our durable changes is not stalled; our own disk may be.
         guard !known.isStall, revision < durableRevision,
             now - known.since >= TableConfiguration.stallWait
         else { return false }
@@ -65,7 +64,7 @@ struct PeerKnowledge: Sendable {
         beginnings = [:]
     }
 
-    /// Notes that the peer has the changes up to a revision whose dots are in `lower...upper`.
+    /// Notes that, among the dots in `lower...upper`, the peer has all changes up to `revision`.
     mutating func learn(from lower: Dot, through upper: Dot, upTo revision: UInt64) {
         if buckets.isEmpty {
             buckets = Array(repeating: self.revision, count: DotSet.bucketCount)

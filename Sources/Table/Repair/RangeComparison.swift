@@ -14,10 +14,11 @@ struct RangeComparison {
         io.send(.ranges(ranges), to: peer)
     }
 
-    /// Compares a peer's ranges with the local ones: splits those that differ, or lists them if
-    /// short, and sends the records that the peer's lists lack.
+    /// Compares a peer's ranges with local ones, and sends the records that the peer lacks.
     ///
-    /// - Returns: The tasks that `TableMutation.readsAbsenceAsRemoval` loses; otherwise none.
+    /// A differing range is split, or listed if short.
+    ///
+    /// - Returns: The tasks to delete under `TableMutation.readsAbsenceAsRemoval`; otherwise none.
     func compare(_ ranges: [TableRange], with peer: NodeID, _ io: inout TableIO) -> [TaskID] {
         var lost: [TaskID]? = io.configuration.mutation.isOn(.readsAbsenceAsRemoval) ? [] : nil
         var answer: [TableRange] = []
@@ -63,7 +64,7 @@ struct RangeComparison {
             }
             return listed.contains(print) || supply.add(record)
         }
-        // A truncated comparison has not seen all records; the next one finds the rest.
+        // If the scan was cut short, `unknown` is wrong; leave it to the next comparison.
         return supply.isCut ? [] : theirs.filter(unknown.contains)
     }
 

@@ -34,7 +34,7 @@ struct TableHandover: Sendable {
 
     /// Drops the tasks that were confirmed, or that a peer at revision `known` has.
     ///
-    /// A task's latest change counts: a peer that lacks only that change lacks the task.
+    /// The peer must have the task's latest change too.
     mutating func advance(to known: UInt64, _ table: TaskTable) {
         guard known > self.known || !confirmed.isEmpty else { return }
         rest.removeAll { [confirmed, revision] id in
@@ -42,7 +42,7 @@ struct TableHandover: Sendable {
             guard record.takesResults else {
                 return record.content.close != nil || record.revision <= known
             }
-            // Other nodes keep adding results; the state at the handover's start is enough.
+            // Results keep arriving, so require only the changes from before the handover.
             return min(record.revision, revision) <= known
         }
         self.known = known

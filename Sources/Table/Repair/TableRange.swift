@@ -9,7 +9,7 @@ package struct TableRange: Hashable, Sendable {
     enum Content: Hashable, Sendable {
         /// The sum of its records' fingerprints.
         case sum(UInt64)
-        /// All its records, by the first half of their fingerprints.
+        /// The upper 32 bits of each record's fingerprint.
         case prints([UInt32])
         /// Requests the records with these fingerprints.
         case wanted([UInt32])

@@ -44,9 +44,8 @@ struct TableRepair: Sendable {
 
     /// The revision up to which this node and every reachable peer have persisted all changes.
     ///
-    /// A peer with a stalled disk is ignored like a dead one; otherwise it would block collection
-    /// everywhere until the lock is full. Like a dead peer, it learns what was collected when it
-    /// recovers.
+    /// Peers with stalled disks are ignored, or they would block collection until the lock is full.
+    /// They learn what was collected when they recover.
     func stableRevision(among peers: [NodeID], _ table: TaskTable) -> UInt64 {
         peers.reduce(table.writes.durableRevision) { stable, peer in
             let known = knowledge[peer] ?? PeerKnowledge()
@@ -143,7 +142,7 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Begins to compare a set with a peer's: on one page, or by buckets when it needs more.
+    /// Starts comparing a dot set with a peer: sends it whole, or its bucket hashes if large.
     private func offer(_ set: TableSet, to peer: NodeID, _ table: TaskTable, _ io: inout TableIO) {
         let own = table.dots(of: set)
         if own.intervalCount <= DotPage.intervalsMax {
@@ -167,7 +166,7 @@ struct TableRepair: Sendable {
                     from: bucket.lower, through: bucket.upper, upTo: table.writes.durableRevision)
             }
         }
-        // Send a few buckets at a time, from a random start, so that none starves.
+        // Limit the buckets per round; start at random, so that each gets its turn.
         let first = differing.isEmpty ? 0 : Int(io.random.next() % UInt64(differing.count))
         for number in (differing[first...] + differing[..<first])
             .prefix(TableConfiguration.bucketsAtOnceMax)
@@ -251,7 +250,8 @@ struct TableRepair: Sendable {
             guard !supply.isCut else { break }
             if !isDone { supply.void(lower...interval.upperBound, of: origin) }
         }
-        // An obsolete dot may stand for an old fold of results, so assume the peer lacks all folds.
+        // The peer lacks an obsolete dot, which may be that of any earlier fold of chunk results.
+        // So assume that it has none of the folds.
         if supply.hasVoids, !table.parts.isEmpty { oldest = FoldRevisions.earliest }
         if !supply.isCut {
             let known = min(table.writes.durableRevision, oldest == .max ? .max : oldest &- 1)

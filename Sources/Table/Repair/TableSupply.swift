@@ -74,7 +74,8 @@ struct SupplyUnderWay: Sendable {
             return true
         }
         guard now >= until else { return false }
-        // Only a page that covers `last` shows that the reply was lost.
+        // Double the timeout only if the reply was surely lost: the peer's page spans `last`, yet
+        // lacks it.
         if page.lower <= last, last <= page.upper {
             wait = min(wait * 2, SupplyUnderWay.waitMax)
         }

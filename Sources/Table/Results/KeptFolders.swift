@@ -2,8 +2,8 @@ package import Model
 
 /// The folders of a task's attempts that nodes keep outside the blob store; grow-only.
 ///
-/// Earlier releases merge an unknown field by keeping the larger encoding. So the entries are
-/// ordered by their bytes, which makes a join at least as large as its inputs.
+/// Earlier releases merge this unknown field by keeping the larger encoding. Sorting entries by
+/// their bytes ensures that a merge never yields a smaller one.
 package struct KeptFolders: Hashable, Sendable {
     /// Whether a folder is still there, or why not.
     package enum State: UInt8, Sendable {

@@ -73,8 +73,7 @@ package struct ResultTally: Hashable, Sendable {
 extension TaskRecord {
     var marks: ResultMarks { content.marks?.content ?? ResultMarks() }
 
-    /// Whether the task's containers have a `/work`; assumed for a rank, whose dependencies are in
-    /// its task's record.
+    /// Whether the task has a `/work` folder; assumed for ranks, whose specs omit dependencies.
     var mayLeaveFiles: Bool {
         spec.files != nil || spec.dependencies.contains { $0.upload != nil }
             || !kind.standsForItself

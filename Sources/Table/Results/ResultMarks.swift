@@ -4,7 +4,7 @@ package import Model
 package enum ResultFate: UInt8, Comparable, CaseIterable, Sendable {
     /// Nobody has fetched the result.
     case unfetched
-    /// Unfetched, and a node has removed the last copy that it could find.
+    /// The result's last known copy was removed before anyone fetched it.
     case removed
     /// Newer runs of the schedule have replaced the result.
     case outdated
@@ -48,15 +48,15 @@ package struct ResultRemoval: Hashable, Sendable {
 
 /// The `ResultFate` of each of a record's results; grow-only.
 ///
-/// Earlier releases merge an unknown field by keeping the larger encoding. So every part is ordered
-/// by its bytes, which makes a join at least as large as its inputs.
+/// Earlier releases merge this unknown field by keeping the larger encoding. Ordering each part by
+/// its bytes ensures that a merge never yields a smaller one.
 struct ResultMarks: Hashable, Sendable {
     /// Names one result: a task's by its digest, and a chunk's by its position on the page.
     struct Place: Hashable, Sendable {
         fileprivate let word: UInt64
         fileprivate let bit: UInt64
 
-        /// Stands for all results of the record, also for later ones.
+        /// All results of the record, including future ones.
         static let all = Place(word: .max, bit: 2)
     }
 
@@ -148,7 +148,7 @@ extension ResultMarks: WireCodable {
     }
 
     init(from reader: inout ByteReader) throws(CodecError) {
-        // The limit is far above any real time, yet sums of times can't overflow.
+        // Bound the time, so that sums of times can't overflow.
         func milliseconds() throws(CodecError) -> UInt64 {
             let value = try reader.fixed64()
             guard value < 1 << 62 else { throw .outOfBounds }

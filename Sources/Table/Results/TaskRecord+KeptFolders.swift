@@ -5,7 +5,7 @@ extension TaskRecord {
     /// The folders of the task's attempts that nodes keep on disk.
     package var keptFolders: KeptFolders { content.keptFolders?.content ?? KeptFolders() }
 
-    /// The newest kept folder, used as the result unless outputs or a later success supersede it.
+    /// The newest kept folder, unless stored outputs or a later success replace it as the result.
     package var resultFolder: KeptFolders.Entry? {
         guard let entry = keptFolders.entries.first(where: { $0.entryCount > 0 }),
             row(entry.token)?.started != nil, completeAttempt == nil,
@@ -18,7 +18,7 @@ extension TaskRecord {
         return isSuperseded ? nil : entry
     }
 
-    /// An earlier attempt that succeeded unnoticed, in a task that did not end as complete.
+    /// An earlier attempt whose success became known too late, if the task did not complete.
     package var completeAttempt: AttemptRow? {
         guard let outcome, outcome.kind != .complete, kind.startsAlone, kind.owner == nil
         else { return nil }

@@ -63,7 +63,7 @@ extension TaskTable {
         }
     }
 
-    /// The stored records of the chunks on a result page, if any of them has results.
+    /// The chunk rows that a result page covers; empty if the page has no files to fetch.
     package func chunkRows(withResultsOn record: TaskRecord, page: Int, of array: TaskID)
         -> [TaskRecord]
     {
@@ -85,9 +85,9 @@ extension TaskTable {
         return summary
     }
 
-    /// Until when an ended task is kept, unless a limit of the history removes it earlier.
+    /// Until when an ended task is kept, unless a history limit removes it earlier.
     ///
-    /// Time counts only while nodes run, so the task may outlast that.
+    /// Cluster downtime does not count, so the task may stay longer.
     package func keptUntil(_ record: TaskRecord, _ summary: ResultSummary, isExtended: Bool)
         -> WallTime?
     {
@@ -143,7 +143,7 @@ extension TaskTable {
         }
     }
 
-    /// The records that hold the marks of a task or an array.
+    /// The records that store the `ResultMarks` of a task or an array.
     private func markedRecords(of record: TaskRecord, pages: Set<Int>? = nil) -> [TaskRecord] {
         guard record.spec.array != nil else { return [record] + ranks(of: record) }
         let ids = pages?.sorted().compactMap { parts.id(ofPage: $0, of: record.id) }
@@ -162,11 +162,13 @@ extension TaskTable {
         for record in markedRecords(of: task, pages: marking.pages) {
             var places = record.marks.fate(of: .all) < marking.fate ? [ResultMarks.Place.all] : []
             if let trees = marking.trees {
-                // Without download patterns, fetching the outputs also fetches the checkpoint.
+                // Unless download patterns select only some files, fetched outputs make the
+                // checkpoint count as fetched too.
                 let isCovering =
                     marking.fate == .fetched && task.spec.files?.downloads.isEmpty != false
                 var groups = record.pagedResults + [record.ownResults, record.otherResults]
-                // Fetching the successful attempt's files marks a redundant rerun's as fetched.
+                // If an earlier attempt succeeded and its files are fetched, the files of the
+                // needless rerun count as fetched too.
                 if marking.fate == .fetched,
                     record.completeAttempt?.outputs.files.map({ trees.contains($0.digest) }) == true
                 {
@@ -187,7 +189,7 @@ extension TaskTable {
         }
     }
 
-    /// Updates in the history whether the record's task has unfetched results.
+    /// Tells the history whether the record's task has unfetched results.
     mutating func reviewResults(after record: TaskRecord, at now: Instant) {
         if record.close != nil, let chunk = record.spec.chunk, record.spec.files != nil {
             parts.setResults(ResultTally(record.otherResults), of: chunk)

@@ -2,7 +2,7 @@ package import Model
 
 /// Whether a schedule is paused, and when it was last resumed; grow-only.
 ///
-/// Of two concurrent changes, the one with more predecessors wins. In a tie, the pause wins.
+/// Of two concurrent changes, the higher `version` wins; a pause beats a resume of the same state.
 package struct PauseRegister: Hashable, Sendable {
     /// Odd while paused.
     private var version: UInt32 = 0

@@ -2,12 +2,11 @@ package import Model
 
 /// The IDs and birth dots of a schedule's runs, which all nodes derive identically.
 ///
-/// Neither depends on time zone data, or on `ScheduleSpec.start`: a client that repeats a
-/// submission may get another start from each node. A dot's sequence counts the cron expression's
-/// matches since 1970, so the dots of consecutive runs form one interval.
+/// They depend neither on time zone data nor on `ScheduleSpec.start`, which may differ between
+/// nodes after a resubmission. A dot's sequence counts the cron matches since 1970, so consecutive
+/// runs have consecutive dots.
 ///
-/// Second runs in an hour that daylight saving repeats have separate IDs and dots, so they shift no
-/// other run's.
+/// When daylight saving repeats an hour, its second runs use a separate series of IDs and dots.
 package struct RunNames: Hashable, Sendable {
     /// The schedule.
     package let schedule: TaskID
@@ -16,7 +15,7 @@ package struct RunNames: Hashable, Sendable {
     /// The origin of the runs' submission dots.
     package let origin: UInt64
 
-    /// A sequence number above every run's; it is collected with the schedule's last run.
+    /// A sequence number above every run's; once it is collected, the schedule has no more runs.
     package static let endSequence = UInt64(LocalMinute.values.upperBound) + 1
 
     /// Derives the names for a schedule.
@@ -26,10 +25,9 @@ package struct RunNames: Hashable, Sendable {
         origin = RunNames.hash(schedule, areRepeats ? -2 : -1).high
     }
 
-    /// The ID of the run that is due at a local time: a version 8 UUID with that time, read as UTC.
+    /// A run's ID: a version 8 UUID whose timestamp is the local due time, read as UTC.
     ///
-    /// A second run in a repeated hour gets a time in the hour's last second, to sort after the
-    /// first runs.
+    /// Repeated runs (daylight saving) use the hour's last second, to sort after the first runs.
     package func id(due: LocalMinute) -> TaskID {
         let bits = RunNames.hash(schedule, areRepeats ? -3 - due.value : due.value)
         let (hour, minute) = UInt64(clamping: due.value).quotientAndRemainder(dividingBy: 60)

@@ -1,9 +1,9 @@
 package import Model
 
-/// The close of a skipped run, which also covers the runs that directly follow it.
+/// Skips a range of a schedule's runs by closing only the first.
 ///
-/// No node creates a run's record before it has seen the earlier runs closed or started, so nobody
-/// can claim a covered run. One close is thus enough for a year of missed minutes.
+/// A run gets a record only after all earlier runs are closed or started, so nobody can claim the
+/// others. One close can thus skip a year of missed runs.
 ///
 /// It is stored in the outcome's reason, the only field that table, lock and recovery all carry.
 package struct RunSkip: Hashable, Sendable {
@@ -18,7 +18,7 @@ package struct RunSkip: Hashable, Sendable {
         self.count = count
     }
 
-    /// Reads a run's outcome; `nil` if it is no skip.
+    /// Parses a run's outcome; `nil` if the run was not skipped.
     package init?(_ outcome: TaskOutcome) {
         guard outcome.kind == .canceled, case .skipped(let cause, let later) = outcome.reason.cause,
             later <= RunNames.endSequence

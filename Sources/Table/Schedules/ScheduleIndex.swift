@@ -12,7 +12,7 @@ package struct ScheduleIndex: Sendable {
 
     private(set) var schedules: Set<TaskID> = []
     private var runs: [TaskID: Runs] = [:]
-    /// The schedules of which a run has ended since `takeGrown`.
+    /// The schedules with a run that ended since the last `takeGrown`.
     private var grown: Set<TaskID> = []
 
     /// Indexes a record that is new or newly closed.

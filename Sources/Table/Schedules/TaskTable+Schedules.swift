@@ -5,7 +5,7 @@ package import Model
 package struct ScheduleWrite: Sendable {
     /// The kind of change.
     package enum Kind: Sendable {
-        /// Give a run its record, unless it has one or was collected.
+        /// Create a run's record, unless it exists or was collected.
         case run(TaskID, TaskRecord.Submission)
         /// Join a pause or a resume into a schedule.
         case pause(TaskID, PauseRegister)
@@ -82,7 +82,7 @@ extension TaskTable {
 
     // MARK: Collection
 
-    /// Collects the runs that a skip covers together with the run that records the skip.
+    /// If this run's close skipped later runs, marks those as collected too.
     ///
     /// Otherwise a node could learn of only the first run's collection, and start the second.
     mutating func collectSkippedRuns(of record: TaskRecord) {
@@ -92,10 +92,10 @@ extension TaskTable {
         collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
     }
 
-    /// Whether a run that the lock has collected must stay until a peer's table collects it too.
+    /// Whether to keep a run that the lock has collected until a peer's table collects it too.
     ///
-    /// Only a table knows which later runs the close covered. A removed schedule does not wait: it
-    /// starts nothing, and must be able to end even if those tables are lost.
+    /// Only that table knows which later runs were skipped with it. A removed schedule starts no
+    /// runs, so it need not wait for a peer that may be lost.
     func awaitsSkippedRuns(_ record: TaskRecord) -> Bool {
         guard record.due != nil, let schedule = record.spec.owningSchedule else { return false }
         return tasks[schedule]?.isCancelRequested == false
@@ -109,7 +109,7 @@ extension TaskTable {
                 run.closed.map { TaskHistory.Rank(closed: $0, id: run.id) }
             }
             let kept = schedules.keptRunCount(historyCount: historyCount)
-            // Runs with nothing to fetch do not displace runs with unfetched results.
+            // Also keep the newest `kept` runs that have unfetched results.
             let awaited = ended.filter { closed.awaited.contains($0.id) }.sorted().suffix(kept)
             for rank in ended.sorted().dropLast(kept) where !awaited.contains(rank) {
                 closed.evict(rank, at: now)

@@ -1,8 +1,8 @@
 import Model
 
-/// Indexes unclosed tasks by the parents they depend on, so that those are not collected.
+/// Indexes open tasks by their dependencies ("parents"), which must not be collected yet.
 ///
-/// A retry also keeps the arrays that it continues, for as long as the retry is in the table.
+/// Likewise, an array is kept while a retry of it is in the table.
 struct DependentIndex: Sendable {
     private var dependents: [TaskID: Set<TaskID>] = [:]
     private var retries: [TaskID: Set<TaskID>] = [:]
@@ -14,9 +14,9 @@ struct DependentIndex: Sendable {
         for dependency in dependencies { dependents[dependency.parent, default: []].insert(task) }
     }
 
-    /// Forgets a task that has a close or is gone.
+    /// Forgets a closed or removed task.
     ///
-    /// - Returns: The parents that were held, and that no other task needs.
+    /// - Returns: The `held` parents that can now be collected.
     mutating func remove(_ task: TaskID, dependingOn dependencies: [Dependency]) -> [TaskID] {
         dependencies.map(\.parent).filter { parent in
             guard dependents[parent]?.remove(task) != nil, dependents[parent]?.isEmpty == true
@@ -31,9 +31,9 @@ struct DependentIndex: Sendable {
         for array in arrays { retries[array.id, default: []].insert(retry) }
     }
 
-    /// Forgets a retry that is gone.
+    /// Forgets a removed retry.
     ///
-    /// - Returns: The arrays that were held, and that no other task needs.
+    /// - Returns: The `held` arrays that can now be collected.
     mutating func remove(_ retry: TaskID, continuing arrays: [RetriedArray]) -> [TaskID] {
         arrays.map(\.id).filter { array in
             guard retries[array]?.remove(retry) != nil, retries[array]?.isEmpty == true

@@ -6,7 +6,7 @@ import Model
 /// An origin's sequences rise, so appends fill the map's chunks. In one shared map, inserts would
 /// land in the middle and leave each chunk half empty.
 struct DotIndex: Sendable {
-    /// A task in the index: searched by range, but never compared.
+    /// A task ID as a map value; the index never compares fingerprints.
     struct Entry: Fingerprinted, Sendable {
         var id: TaskID
         var fingerprint: UInt64 { 0 }

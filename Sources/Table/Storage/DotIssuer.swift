@@ -22,8 +22,8 @@ struct DotIssuer: Sendable {
 
     /// Switches to a new origin if a peer has a dot of this origin that was never issued here.
     ///
-    /// A duplicate of this process issued the dot, or a peer forged it. New dots then can't collide
-    /// with the duplicate's, or with dots already marked as known or collected.
+    /// Such a dot is forged, or comes from a duplicate of this process. With a new origin, this
+    /// node's next dots can't be mistaken for ones that peers have seen or collected.
     mutating func heed(_ sequence: UInt64, of origin: UInt64, isBirth: Bool, _ io: inout TableIO) {
         guard origin == self.origin, sequence > (isBirth ? lastBirth : lastSequence) else { return }
         guard !io.configuration.mutation.isOn(.reusesOrigin) else { return }

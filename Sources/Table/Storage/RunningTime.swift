@@ -2,21 +2,21 @@ import Model
 
 /// This node's total running time across restarts, in minutes: the clock for retention.
 ///
-/// A wall clock may be wrong, and a monotonic one resets on reboot. The count is saved in each
-/// ended task's row, and in its own row at growing intervals to keep the disk idle. Time lost in a
-/// stop only makes ended tasks stay longer.
+/// A wall clock may be wrong, and a monotonic one resets on reboot. The count is saved with each
+/// ended task, and separately at growing intervals, to keep the disk idle. Losing unsaved minutes
+/// only keeps tasks longer.
 struct RunningTime: Sendable {
     private let start: Instant
     /// The running time of earlier process instances, as saved on disk.
     private var earlierMinutes: UInt32 = 0
-    /// When the count's own row is next due to be written.
+    /// When to save the count next.
     private(set) var writeDue: Instant
 
     /// The largest count, 31 years: a record has three bytes for it.
     static let minutesMax: UInt32 = 1 << 24 - 1
-    /// The shortest interval between writes of the count's own row.
+    /// The shortest interval between periodic saves.
     static let writeInterval: Duration = .seconds(300)
-    /// The write interval as a share of uptime, so a stop loses at most a fifth of the uptime.
+    /// The save interval as a share of uptime; a stop thus loses at most 20 % of the uptime.
     static let runningTimeShareWaited = 0.25
 
     init(startingAt now: Instant) {
@@ -64,7 +64,7 @@ struct RunningTime: Sendable {
         UInt32(truncatingIfNeeded: try reader.varint(max: UInt64(minutesMax)))
     }
 
-    /// Restores the count from its own row; without one, ended tasks' rows supply it.
+    /// Restores the periodically saved count, if any.
     mutating func restore(_ image: DurableImage) {
         guard let value = image.value(of: RunningTime.key, in: .runningTime) else { return }
         var reader = ByteReader(value)

@@ -1,11 +1,10 @@
 import CRDT
 import Model
 
-/// The database rows of the two dot sets: one per interval, so that a change to a large set writes
-/// little.
+/// Stores the context and the collected dots with one row per interval, to keep writes small.
 ///
-/// Each row covers only dots that are already on disk or in the same write, so a failed write never
-/// makes a later row overstate the set.
+/// A row includes only dots that are on disk or in the same write, so it never lists the dots of a
+/// failed write.
 enum TableRow {
     /// The first version's format, with an origin's whole set in one row; still read.
     private static let legacyContext: UInt8 = 1

@@ -22,9 +22,9 @@ package struct TableWrites: Sendable {
         var acks: [(peer: NodeID, ack: UInt64)] = []
         /// The peers to ask for more records once the batch is on disk.
         var followUps: Set<NodeID> = []
-        /// The revision that is durable once this and all earlier batches are; 0 for none.
+        /// The table revision that is durable once all batches up to this one are; 0 for none.
         var revision: UInt64 = 0
-        /// For how long the node has run (`RunningTime`); 0 when that is not to be written.
+        /// The `RunningTime` to save; 0 for none.
         var runningMinutes: UInt32 = 0
         /// Whether the batch retries part of a failed write.
         var isRetry = false
@@ -35,7 +35,7 @@ package struct TableWrites: Sendable {
 
         mutating func absorb(_ other: Batch) {
             changed += other.changed
-            // Deduplicate only on doubling: many writes may fail, and the list may be long.
+            // Deduplicate only when the list has doubled, since sorting a long one is slow.
             if changed.count > 2 * sortedCount {
                 changed = TableWrites.sorted(changed)
                 sortedCount = changed.count
@@ -47,11 +47,10 @@ package struct TableWrites: Sendable {
             absorbAcks(of: other)
         }
 
-        /// Splits off `retriedAtOnceMax` records to retry; `nil` if the batch has no more than
-        /// that.
+        /// Splits off `retriedAtOnceMax` records to retry; `nil` if the batch is no larger.
         ///
-        /// Collected dots are written before the deletions that they explain. Other dots, and
-        /// acknowledgements, stay until the last record is written.
+        /// Collected dots go in the first part, ahead of their tasks' deletions. Other dots and
+        /// acknowledgements wait for the last part.
         mutating func takePart() -> Batch? {
             guard changed.count > TableWrites.retriedAtOnceMax else { return nil }
             var part = Batch()
@@ -77,14 +76,13 @@ package struct TableWrites: Sendable {
     private let intervalsMax: Int
     /// The dots of the changes that are on this node's disk.
     private(set) var context = DotSet()
-    /// All changes up to this one are on disk.
+    /// All changes up to this revision are on disk.
     private(set) var durableRevision: UInt64 = 0
     /// What is to be written next; the table adds to it.
     var next = Batch()
     /// The writes in flight, in order.
     private(set) var outstanding: [(ticket: TableTicket, batch: Batch)] = []
-    /// Failed writes: one part is retried with the next repair round, and the other parts once that
-    /// succeeds.
+    /// The failed writes; each repair round retries a part, and the rest follows on success.
     package private(set) var refused: Batch?
     private var lastTicket = TableTicket(0)
     /// The table's revision when `next` began to accumulate.
@@ -170,7 +168,7 @@ package struct TableWrites: Sendable {
         if let last = outstanding.indices.last {
             outstanding[last].batch.absorbAcks(of: batch)
         } else {
-            // Drop the follow-ups: a peer that sent nothing new waits for the next repair.
+            // Only ack: a peer that sent nothing new is not asked for more records.
             for (peer, ack) in batch.acks { io.send(.stored(ack: ack), to: peer) }
         }
     }
@@ -218,8 +216,9 @@ package struct TableWrites: Sendable {
         return lost
     }
 
-    /// Moves failed writes, or a part of them, into the next write: the disk may fail for hours,
-    /// and encoding the whole backlog each time would be costly.
+    /// Adds the failed writes, or a part of them, to the next write.
+    ///
+    /// The disk may fail for hours, so don't encode the whole backlog for each retry.
     mutating func retryRefused() {
         let isRetrying = next.isRetry || outstanding.contains { $0.batch.isRetry }
         guard !isRetrying else { return }

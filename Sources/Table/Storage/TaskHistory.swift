@@ -1,12 +1,11 @@
 import CRDT
 import Model
 
-/// Decides when each ended task may be collected: when its retention is over, or earlier to keep
-/// within `HistoryLimits`.
+/// Decides when each ended task may be collected: after its retention, or earlier to keep within
+/// `HistoryLimits`.
 ///
-/// Ages use this node's monotonic clock. The recorded close time only orders the tasks, so that all
-/// nodes remove the same ones. Collection is replicated: with different orders, a task would
-/// survive only if every node kept it.
+/// Ages use the local monotonic clock, but the order uses the replicated close time. All nodes must
+/// pick the same tasks, because a task that one node collects is removed everywhere.
 struct TaskHistory: Sendable {
     /// A task's place in the order from oldest to newest.
     struct Rank: Comparable, Sendable {
@@ -24,13 +23,13 @@ struct TaskHistory: Sendable {
     private struct Entry: Fingerprinted, Sendable {
         /// When the task's retention period started.
         var start: Instant
-        /// Until when no limit removes the task; not after `expires`.
+        /// The task is exempt from history limits until then; at most `expires`.
         var safeUntil: Instant
         /// When its retention is over.
         var expires: Instant
         var lockSizeBytes: Int
 
-        /// The map is used only for its order.
+        /// Unused: these maps are never compared.
         var fingerprint: UInt64 { 0 }
 
         func nextCheck(after now: Instant) -> Instant { safeUntil > now ? safeUntil : expires }
@@ -59,7 +58,7 @@ struct TaskHistory: Sendable {
 
     /// Tasks with unfetched results are kept while they use under 1/`awaitedShare` of a limit.
     ///
-    /// Open tasks may cause the excess, and freeing so little is not worth losing a result.
+    /// Removing them would lose results and free little; open tasks may be what exceeds the limit.
     private static let awaitedShare = 10
 
     private let retention: Duration
@@ -70,7 +69,7 @@ struct TaskHistory: Sendable {
     private var tiers = Tier.allCases.map { _ in RangedMap<Rank, Entry>() }
     /// The arrays in `tiers` that have result pages.
     private var paged = RangedMap<PagedRank, Entry>()
-    /// The ended tasks with awaited results, also those that are over a limit.
+    /// The ended tasks with unfetched results, even if over a limit.
     private(set) var awaited: Set<TaskID> = []
     /// The lock space used by the tasks in `tiers`, plus the full cost of their parts.
     private var used = PartCost()
@@ -103,7 +102,7 @@ struct TaskHistory: Sendable {
         timers.insert(record.id, due: entry.nextCheck(after: now))
     }
 
-    /// Notes whether an ended task's results are awaited; returns whether its retention restarts.
+    /// Sets whether an ended task has unfetched results; returns whether its retention restarts.
     @discardableResult
     mutating func set(_ record: TaskRecord, isAwaited: Bool, at now: Instant) -> Bool {
         guard let closed = record.closed, isAwaited != awaited.contains(record.id) else {
@@ -111,7 +110,7 @@ struct TaskHistory: Sendable {
         }
         let old = take(Rank(closed: closed, id: record.id))
         if isAwaited { awaited.insert(record.id) } else { awaited.remove(record.id) }
-        // Readmit a task that was over a limit if its results arrive late, as an array's may.
+        // Keep a task that was marked for collection if results turn up late, as for arrays.
         guard old != nil || isAwaited && record.spec.owningSchedule == nil else { return false }
         let restartsRetention = !isAwaited && awaitedRetention(of: record) != nil
         let entry = entry(for: record, since: restartsRetention ? now : old?.start ?? now, at: now)
@@ -123,7 +122,7 @@ struct TaskHistory: Sendable {
         return restartsRetention
     }
 
-    /// Ranks a task again after its close time has changed: two leaders may each record one.
+    /// Re-sorts a task whose close time has changed, as when two leaders each closed it.
     mutating func rerank(_ record: TaskRecord, from closed: WallTime) {
         if let entry = take(Rank(closed: closed, id: record.id)) { insert(entry, for: record) }
     }
@@ -143,14 +142,14 @@ struct TaskHistory: Sendable {
     mutating func remove(_ record: TaskRecord) {
         guard let close = record.close else { return }
         endedCount -= 1
-        // After a recovery of the lock, the close may not be the one that was added.
+        // Reset when empty: the sum drifts if a lock recovery replaces a task's close.
         endedLockSizeBytes = endedCount == 0 ? 0 : endedLockSizeBytes - close.lockSizeBytes
         _ = take(Rank(closed: close.time, id: record.id))
         awaited.remove(record.id)
         if let parts = charges.removeValue(forKey: record.id) { endedParts -= parts }
     }
 
-    /// Drops the timers of tasks that other nodes have collected, once they outnumber the rest.
+    /// Drops the timers of removed tasks, once they outnumber the live ones.
     mutating func dropStaleTimers(among tasks: TaskTable.Tasks) {
         guard timers.count > 2 * tasks.count + TaskTable.closedSlack else { return }
         timers.keep { tasks.position(of: $0) != nil }
@@ -162,8 +161,8 @@ struct TaskHistory: Sendable {
     ///
     /// - Parameters:
     ///   - room: How many ended tasks, and kept parts of them, the table has room for.
-    ///   - tasksMax: How many it has room for in all.
-    ///   - parts: What the kept parts of all arrays take, ended or not.
+    ///   - tasksMax: The most records that the table may hold.
+    ///   - parts: The cost of the kept parts of all arrays, ended or not.
     ///   - stepsMax: How many tasks to mark at most; the next call goes on.
     ///   - now: The present time.
     mutating func enforceLimits(
@@ -204,7 +203,7 @@ struct TaskHistory: Sendable {
 
     // MARK: Awaited results
 
-    /// How long a task is kept whose results are not awaited.
+    /// The retention of a task without unfetched results.
     func retention(of record: TaskRecord) -> Duration { record.spec.retention ?? retention }
 
     /// The retention of a task with unfetched results; `nil` if the normal one applies.
@@ -232,7 +231,7 @@ struct TaskHistory: Sendable {
         return found
     }
 
-    /// Whether tasks with awaited results take more than four fifths of the lock, table or pages.
+    /// Whether tasks with unfetched results use over 80 % of the lock, table or page limit.
     func isCrowded(tasksMax: Int) -> Bool {
         usedByAwaited.lockSizeBytes > limits.lockSizeBytesMax / 5 * 4
             || usedByAwaited.pageSizeBytes > limits.pageSizeBytesMax / 5 * 4
@@ -300,7 +299,8 @@ struct TaskHistory: Sendable {
         guard let closed = record.closed else { return }
         let rank = Rank(closed: closed, id: record.id)
         _ = take(rank)
-        // A part that is collected with its owner must not displace other tasks.
+        // A rank is collected with its task. Treat it as `retained`, so that it does not push other
+        // tasks over the count limit.
         let isRetained = record.spec.retention != nil || !record.kind.standsForItself
         let tier: Tier =
             if awaited.contains(record.id) {

@@ -122,8 +122,7 @@ extension TaskTable {
         }
     }
 
-    /// Discards a delta of a collected task, and drops any local record of the same task from a
-    /// duplicate submission.
+    /// Discards a collected task's delta, and any local record with the same ID.
     private mutating func discard(_ delta: TaskDelta, births: [BirthDot], _ io: inout TableIO) {
         writes.void(delta.dots)
         for birth in births { collect(birth) }

@@ -16,8 +16,9 @@ extension TaskTable {
         runningTime.written(at: now)
     }
 
-    /// Drops the closed tasks that are due and whose revision is at most `stable`, which means that
-    /// every reachable member has them or is stalled.
+    /// Collects the due tasks whose last change every peer has (revision at most `stable`).
+    ///
+    /// Unreachable and stalled peers don't count.
     mutating func collectDue(stable: UInt64, _ io: inout TableIO) {
         limitRunHistory(at: io.now)
         // History leaves a tenth of the table free, so that submissions find room.
@@ -63,7 +64,7 @@ extension TaskTable {
         drop([record], &io)
     }
 
-    /// Drops records: an array with its parts, a chunk after its result is kept.
+    /// Drops records; an array takes its parts along, and a chunk's result is folded first.
     mutating func drop(_ records: [TaskRecord], _ io: inout TableIO) {
         var chunks: [TaskID: [TaskRecord]] = [:]
         for record in records {

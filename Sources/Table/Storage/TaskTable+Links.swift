@@ -8,7 +8,8 @@ extension TaskTable {
     mutating func link(_ record: TaskRecord, at now: Instant) {
         let submission = record.content.submission
         if submission.content.spec.array != nil {
-            // The array must also be dropped if a peer reports only its parts as collected.
+            // Index the array under its collection mark too, so that it is dropped if a peer
+            // reports only that dot as collected.
             birthIndex.set(record.id, for: PartNames(array: record.id).collectionMark.dot)
             dependents.insert(record.id, continuing: submission.content.spec.retried)
         }
@@ -29,7 +30,7 @@ extension TaskTable {
         parts.update(record)
         guard let array = tasks[id] else { return parts.awaitArray(id, from: now) }
         closed.charge(parts.kept(by: id), to: array)
-        // Skip the scan for a chunk that is not in the summary yet, which is the usual case.
+        // Skip the fold check if the summary lacks this chunk, as it usually does.
         if record.spec.chunk.map({ array.summary[$0.number] != nil }) ?? true { parts.check(id) }
     }
 

@@ -58,7 +58,7 @@ extension TaskTable {
         return found
     }
 
-    /// Whether a task that has not ended keeps waiting for a node that is cut off.
+    /// Whether any open task would wait for a partitioned node instead of rerunning.
     package var hasTaskThatWaits: Bool {
         !ids { $0.content.close == nil && $0.spec.onPartition != .rerun }.isEmpty
     }
@@ -69,8 +69,10 @@ extension TaskTable {
     /// Whether the disk has refused a change that this node has made to the task.
     package func isRefused(_ id: TaskID) -> Bool { writes.refused?.own.contains(id) == true }
 
-    /// The limit for tasks from peers: above the submission limit, so that tasks which peers
-    /// accepted meanwhile still fit.
+    /// The table size up to which tasks from peers are accepted.
+    ///
+    /// It exceeds the limit for submissions, so that tasks which peers accepted meanwhile still
+    /// fit.
     var heldMax: Int { configuration.tasksMax + configuration.tasksMax / 4 }
 
     /// Whether the table refuses new submissions.

@@ -31,7 +31,7 @@ package struct TaskTable: Sendable {
     private var grown: [TaskID] = []
     /// How many rows could not be read at the start; peers send those tasks again.
     package private(set) var damagedRows = 0
-    /// Records found on disk though they were collected; dropped with the first event.
+    /// Collected records that were still on disk at startup; dropped with the first event.
     private var collectedAtStart: [TaskID] = []
 
     // Components that maintain their own invariants.
@@ -86,9 +86,8 @@ package struct TaskTable: Sendable {
 
     /// Merges a local or a peer's delta.
     ///
-    /// Dots are recorded only with their content: a delta that can't be merged leaves no trace, and
-    /// anti-entropy resends it. `sight` is an earlier lookup, reused where still valid; a delta
-    /// that it found already merged is skipped.
+    /// If the merge fails, the delta's dots are not recorded, so anti-entropy resends it. `sight`
+    /// is a cached lookup of the task; a delta that it shows as merged is skipped.
     mutating func join(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, at now: Instant,
         seen sight: Sight? = nil
@@ -148,7 +147,7 @@ package struct TaskTable: Sendable {
     private mutating func note(_ taken: TaskRecord.Taken, of id: TaskID) {
         for number in taken.newDots.indices {
             index.set(id, for: taken.newDots[number])
-            // Dots pile up while the disk hangs; peers resend those that are dropped here.
+            // Bound the unwritten dots if the disk hangs; peers resend the omitted ones.
             guard writes.next.dots.intervalCount < configuration.intervalsMax else { continue }
             writes.next.dots.insert(taken.newDots[number])
         }
@@ -161,12 +160,13 @@ package struct TaskTable: Sendable {
 
     /// Updates the next write, the history and the links after a record has changed.
     private mutating func noteChange(_ taken: TaskRecord.Taken, of id: TaskID, at now: Instant) {
-        // A record that changed since the last write is already in the next one.
+        // Add the record to the next write, unless an earlier change already did.
         if taken.revisionBefore <= writes.gatheredFrom { writes.next.changed.append(id) }
         if taken.hasGrown { grown.append(id) }
         let isLinkNew = taken.isRecordNew || taken.isCloseNew || taken.replacedSubmission != nil
         let isIndexed = isLinkNew || taken.hasFolded || taken.replacedCloseTime != nil
-        // Also index a delta that adds only a dot: two nodes may fold the same results.
+        // Continue even if the delta adds only a dot: when two nodes fold the same results,
+        // `foldRevisions` needs both dots.
         guard isIndexed || !taken.hasGrown && !parts.isEmpty, let position = tasks.position(of: id)
         else { return }
         if taken.isCloseNew {
@@ -191,7 +191,7 @@ package struct TaskTable: Sendable {
     ) {
         guard record.content.close != nil else { return }
         if let time = taken.replacedCloseTime { closed.rerank(record, from: time) }
-        // The old and new kinds differ only if a task was submitted under the ID of a part.
+        // `wasPart` differs from the new kind only if a task was submitted with a part's ID.
         let wasPart = taken.replacedSubmission.map { $0.content.spec.kind.isFolded }
         let wasInHistory = !taken.isCloseNew && !(wasPart ?? record.kind.isFolded)
         if record.kind.isFolded {
@@ -304,7 +304,7 @@ package struct TaskTable: Sendable {
         io.emit(.collected(record.id, births: births, attempts: record.attempts.map(\.token)))
     }
 
-    /// Loses a record without a trace, for `TableMutation.readsAbsenceAsRemoval`.
+    /// Deletes a record without marking it collected, for `TableMutation.readsAbsenceAsRemoval`.
     mutating func lose(_ id: TaskID) { tasks.remove(id) }
 
     // MARK: Before and after each event
@@ -385,7 +385,7 @@ package struct TaskTable: Sendable {
             // A record is missing, so the saved context may list dots whose changes are lost.
             context = readable
         } else {
-            // A task's row has the changes of all its dots, even if the context's row was lost.
+            // Add the records' own dots, in case the write of the context was lost.
             context.join(readable)
         }
         for id in tasks.keys {
