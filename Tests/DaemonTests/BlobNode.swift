@@ -15,7 +15,10 @@ import Testing
 @testable import NodeIO
 
 extension BlobLimits {
-    /// A stall time that no test reaches: the sender may wait long for a cooperative thread.
+    /// Limits whose stall timeout no test reaches.
+    ///
+    /// The timeout is long because a sender may have to wait for a thread of Swift's cooperative
+    /// pool.
     static var patient: BlobLimits {
         var limits = BlobLimits()
         limits.stallTime = .minutes(10)
@@ -99,7 +102,7 @@ final class BlobNode: Sendable {
         try await transport.open(PeerAddress(ip: StreamPeer.ipv4, port: 0), hooks: hooks)
     }
 
-    /// Takes the service's events as a driver does.
+    /// Records a blob event that the service would report to the daemon's driver.
     @Sendable func report(_ event: NodeEvent) {
         if case .blobs(let event) = event { shared.heard.withLock { $0.events.append(event) } }
     }
@@ -120,7 +123,7 @@ final class BlobNode: Sendable {
     func storeTree(fileCount: Int = 1, sizeBytes: Int = 1_000) async throws -> (
         root: BlobDigest, data: [BlobDigest]
     ) {
-        // Packing blocks, and other tests need the cooperative threads.
+        // Packing is a blocking call, so keep it off the cooperative threads that other tests need.
         try await withCheckedThrowingContinuation { continuation in
             Thread.detachNewThread { [self] in
                 continuation.resume(with: Result { try packTree(fileCount, sizeBytes) })

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Daemon
 
-/// Pickers and trackers in virtual time.
+/// Simulates, in virtual time, nodes that fetch a tree with the real pickers and trackers.
 ///
-/// Node 0 holds a tree, and each link is shared evenly by its transfers.
+/// Node 0 holds the tree, and each link's bandwidth is split evenly among its transfers.
 private struct Swarm {
     private struct Transfer {
         let from, to: Int
@@ -22,10 +22,10 @@ private struct Swarm {
     }
 
     static let blobs = (0..<64).map { BlobDigest(hashing: [UInt8($0)]) }
-    /// How many ticks a whole link needs for a blob.
+    /// How many ticks one blob takes when it has a link's full bandwidth.
     private static let blobTicks = 4.0
 
-    /// Each node's upload rate as a share of a whole link, and the tick at which it begins.
+    /// Each node's upload rate, as a fraction of a link's bandwidth.
     var uploads: [Int: Double] = [:]
     var start: (Int) -> Int = { _ in 0 }
     private(set) var copies: [Int: Double] = [:]
@@ -42,7 +42,7 @@ private struct Swarm {
         }
     }
 
-    /// Returns the time until all nodes finish, in units of one copy over one link.
+    /// Returns the time until all nodes finish, where 1 is the time to copy the tree over one link.
     mutating func run() -> Double {
         for tick in 0..<20_000 {
             let waiting = nodes.indices.filter { !nodes[$0].picker.isDone }

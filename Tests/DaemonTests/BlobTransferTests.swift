@@ -9,7 +9,7 @@ import Testing
 @testable import Daemon
 @testable import NodeIO
 
-/// Blobs on their way between nodes, over real sockets and onto real disks.
+/// Blob transfers between nodes, with real sockets and real disks.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobTransferTests {
     private static var impatient: BlobLimits {
         var limits = BlobLimits.patient
@@ -102,7 +102,8 @@ import Testing
             }
             let before = taker.service.receivedBytes
             #expect(await taker.fetch(root, from: giver.peer) == .complete)
-            // A tree resumes at a blob, and an image's layer at a byte.
+            // An interrupted tree transfer resumes at the start of a blob; an image layer resumes
+            // at the exact byte.
             #expect(taker.service.receivedBytes - before < (isImage ? 2 << 20 : 6 << 20))
         }
     }

@@ -108,7 +108,8 @@ import Testing
             var damage = DurableDamage()
             damage.cut = [.task, .raftLog]
             try DurableStore.write(image, damage, to: DurableStore.newPath(of: path))
-            // The damaged file was renamed, but its WAL file was not.
+            // Simulate an interrupted recovery that renamed the damaged database, but not its WAL
+            // file.
             let manager = FileManager.default
             try manager.moveItem(atPath: path, toPath: "\(path).damaged-1")
             try Data([1]).write(to: URL(fileURLWithPath: "\(path)-wal"))
@@ -199,7 +200,7 @@ import Testing
     }
 }
 
-/// Power cuts: the log of SQLite is cut at any byte, with and without rubbish behind the cut.
+/// Simulates power cuts by truncating SQLite's WAL at any byte, with and without garbage after it.
 @Suite struct PowerCutTests {
     @Test(arguments: [false, true])
     func `after any power cut, confirmed writes exist and none is partial`(

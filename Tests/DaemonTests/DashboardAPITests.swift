@@ -15,7 +15,7 @@ import TreeFixtures
 
 @testable import Daemon
 
-/// The dashboard's page, the routes that feed it, and what keeps other sites out.
+/// The dashboard's page, its API routes, and its protection against cross-site requests.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct DashboardAPITests {
     /// Checks that the API's schema has all of a reply's keys, and returns the reply.
     @discardableResult
@@ -106,7 +106,8 @@ import TreeFixtures
             let history = try described(await object(APIPaths.history, api), as: "QueueHistory")
             try described((history["samples"] as? [Any])?.first, as: "QueueSample")
             let why = try await api.ask(.GET, APIPaths.task(listed[0]) + "/why?stale=true")
-            // Within one millisecond, the array may have got the lower ID.
+            // IDs created in the same millisecond have no fixed order, so the array may count as
+            // older than this task.
             let ahead = array < listed[0] ? "14 older" : "4 older"
             expectEqual(try why.value([WhyView].self).first?.ahead?.hasPrefix(ahead), true)
             let refused = [

@@ -28,7 +28,7 @@ struct ExecSessionOutputTests {
             else { return .refused(.invalid, "\(command)") }
             return .output(runs, next: next, end: next == sent.count ? .exited(7) : nil)
         } write: { bytes in
-            // Block until three keep-alives were sent to the task's node.
+            // Block until three keep-alives have been sent to the task's node.
             var signs = 0
             while signs < 3, let command = await question.next() {
                 if case .read(_, waitAtMost: .zero) = command { signs += 1 }

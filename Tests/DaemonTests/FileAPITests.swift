@@ -14,7 +14,7 @@ import TreeFixtures
 
 @testable import Daemon
 
-/// The routes for blobs and trees, and the bounds behind them.
+/// The API routes for blobs and trees, and the limits that they enforce.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct FileAPITests {
     private static let unknown = "sha256:" + String(repeating: "a", count: 64)
 
@@ -128,7 +128,8 @@ import TreeFixtures
             }
             try await eventually("all are closed") { !channels.contains(where: \.isActive) }
             let path = "/v1/blobs/\(BlobDigest(hashing: [0]))"
-            // On a busy machine this upload may stall too; one without a slot would get an answer.
+            // Retry, since on a busy machine this upload may time out as stalled too. Retrying
+            // hides no leaked slot: an upload that finds no slot gets an error reply.
             var status: UInt?
             try await eventually("an upload is answered") {
                 status = try? await send(.PUT, path, [0], to: api).status

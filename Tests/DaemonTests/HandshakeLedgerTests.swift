@@ -96,7 +96,9 @@ import Testing
         ledger.begin(from: HandshakeLedgerTests.address(source), at: HandshakeLedgerTests.now)
     }
 
-    /// The evicted handshake: `.some(nil)` for none, and `nil` if the new one is refused.
+    /// Begins a handshake, and returns the one that it evicts.
+    ///
+    /// The result is `.some(nil)` if none is evicted, and `nil` if the new handshake is refused.
     private func displaced(
         _ ledger: inout HandshakeLedger, _ source: UInt8
     ) -> HandshakeLedger.ID?? {

@@ -101,7 +101,7 @@ struct HostileStreamTests {
             let own = try TLSConfiguration.node(seed: StreamPeer.randomSeed())
             var configuration = own
             configuration.certificateChain = try stolen.chain()
-            // The library itself will not use a key with another's certificate.
+            // The TLS library itself refuses a private key that does not match the certificate.
             #expect(throws: (any Error).self) {
                 try NIOSSLContext(configuration: configuration)
             }
@@ -126,12 +126,13 @@ struct HostileStreamTests {
     {
         try await withPeer { middle in
             let (here, there) = (try await StreamPeer.open(), try await StreamPeer.open())
-            // The man in the middle has the address of the node, and a key of his own.
+            // The man in the middle listens at the dialed address, but has a different key.
             let frame = StreamPeer.frame(of: here.id, [1])
             try await here.send(frame, to: middle.address, of: there.id)
             #expect(await here.refusal() == .otherKey)
             #expect(await middle.refusal() == .failedHandshake)
-            // A seed may have any key.
+            // When a joiner dials a seed it expects no particular key, so the same connection
+            // succeeds.
             try await here.send(frame, to: middle.address, of: .none)
             #expect(await middle.next()?.bytes == frame)
             await here.close()
@@ -210,7 +211,8 @@ struct HostileStreamTests {
         try await withPeer(limits) { peer in
             let refusal = Task { await peer.refusal() }
             var all: [RawConnection] = []
-            // Any two connections within a second suffice, even on a slow machine.
+            // The limit is one handshake per second. Open many connections, so that two fall within
+            // one second even on a slow machine.
             for _ in 1...20 { all.append(try await RawConnection.open(to: peer.address)) }
             #expect(await refusal.value == .tooManyHandshakes)
             for raw in all { try? await raw.channel.close() }
@@ -238,7 +240,8 @@ struct HostileStreamTests {
                 #expect(await peer.next()?.bytes == frame)
                 unauthenticated.append(client)
             }
-            // The third peer displaces the first, and the other two time out.
+            // Three streams end: the third peer's arrival evicts the first, and the other two time
+            // out.
             for _ in 1...3 { #expect(await peer.refusal() == .unauthenticatedEnded) }
             try await eventually("no stream is left") { try await peer.counts() == (0, 0) }
             let large = StreamPeer.frame(of: unauthenticated[0].id, [1, 2])

@@ -10,7 +10,7 @@ import Testing
 
 @testable import Daemon
 
-/// The routes and the setting that pulls depend on.
+/// The API routes and the daemon setting that image pulls depend on.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageAPITests {
     @Test func `every field of an image's answers is described, and nothing else`() throws {
         func check(_ value: some Encodable, _ name: String) throws {

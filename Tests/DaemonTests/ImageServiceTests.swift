@@ -15,7 +15,7 @@ import Testing
         for image in images.dropLast() {
             #expect(await bench.write(to: image, of: image, from: 0) == .stored(next: 3))
         }
-        // At the limit, every transfer continues.
+        // With the number of transfers exactly at the limit, all of them can still continue.
         for image in images.dropLast() {
             #expect(await bench.write(to: image, of: image, from: 3) == .stored(next: 6))
         }
@@ -60,7 +60,7 @@ import Testing
         let images = try await bench.receive(imagesWith: blob)
         let damaged = [UInt8](repeating: 0, count: 100)
         let results = await bench.write(damaged[...], to: blob, ofEach: images, from: 0)
-        // No transfer fails for good: each only discards its bytes.
+        // Each transfer only discards the corrupt bytes and can start over; none fails permanently.
         #expect(results == Array(repeating: .corrupt, count: images.count))
     }
 }

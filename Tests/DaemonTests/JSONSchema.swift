@@ -1,7 +1,7 @@
 import ControlAPI
 import Foundation
 
-/// A JSON value, as a schema or as what it checks.
+/// A JSON value, used both for schemas and for the documents that they validate.
 enum JSONValue: Decodable, Hashable {
     case null
     case flag(Bool)
@@ -42,7 +42,7 @@ struct JSONSchema {
         document = try JSONDecoder().decode(JSONValue.self, from: Data(APIDescription.openAPI))
     }
 
-    /// The schema that a reference names, or this one.
+    /// Follows a schema's `$ref`; returns the schema itself if it has none.
     func resolved(_ schema: JSONValue) -> JSONValue {
         guard let name = schema["$ref"].string.split(separator: "/").last else { return schema }
         return document["components", "schemas", String(name)]
@@ -90,7 +90,8 @@ struct JSONSchema {
         }
     }
 
-    /// Keywords that check nothing, or only values of another type.
+    /// Keywords that pass by default: those that check nothing, and those that apply only to some
+    /// types of value.
     private static let passive: Set<String> = [
         "description", "default", "then", "minimum", "maximum", "minLength", "maxLength", "pattern",
         "minItems", "maxItems", "required",

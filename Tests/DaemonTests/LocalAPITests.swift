@@ -74,7 +74,9 @@ import Testing
         }
     }
 
-    /// Leaves room in the listen queue: a full one would refuse the test's own request.
+    /// Opens connections until one is refused.
+    ///
+    /// It never fills the listen queue, since a full queue would refuse the test's own request.
     private static func connectUntilRefused(_ address: SocketAddress) {
         var waiting: [Int32] = []
         defer { for client in waiting { close(client) } }
@@ -84,7 +86,7 @@ import Testing
             guard address.withSockAddr({ connect(client, $0, socklen_t($1)) }) == 0 else { return }
             shutdown(client, Int32(SHUT_WR))
             if waiting.count == APIServer.backlogMax / 4 {
-                // Returns when the server has closed its end.
+                // The read blocks until the server has closed its end.
                 var byte: UInt8 = 0
                 _ = read(waiting[0], &byte, 1)
                 close(waiting.removeFirst())

@@ -5,7 +5,7 @@ import Testing
 
 @testable import NodeIO
 
-/// A lock of one node on the daemon's store.
+/// A single-node lock that persists its state in the daemon's real store.
 private struct LockOnDisk {
     let store: DurableStore
     private var node: LockNode
@@ -75,7 +75,7 @@ private struct LockOnDisk {
         #expect(lock.closed == 4 * perRound)
         let image = try lock.store.load()
         #expect(image[.raftLog].count <= perRound + 64)
-        // A file that has held one full log has room for all later ones.
+        // Once the database has held one full Raft log it reuses that space, so it stops growing.
         #expect(sizes[3] <= sizes[1] * 5 / 4)
     }
 
@@ -92,7 +92,8 @@ private struct LockOnDisk {
         }
         lock.handle(.close(task, token, TaskOutcome(kind: .complete, exit: ExitStatus(code: 0))))
         lock.handle(.collected([birth]))
-        // On a busy machine writes would gather, and a large commit makes SQLite's own log grow.
+        // Flush regularly. Otherwise a busy machine would batch many writes into one large commit,
+        // which makes SQLite's WAL grow.
         if number.isMultiple(of: 64) { lock.store.flush() }
         if number.isMultiple(of: 512) { lock.pass(.milliseconds(600)) }
     }

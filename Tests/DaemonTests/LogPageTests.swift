@@ -53,7 +53,8 @@ import Testing
         }
     }
 
-    /// Only a lost node knows whether its program wrote further output.
+    /// When a task's node is lost, the other nodes cannot know whether the program wrote more
+    /// output.
     @Test func `output is called missing only when that is certain`() throws {
         let place = LogCursor(segment: 3, offset: 0)
         var page = LogPage(query: try LogQuery(URI("/logs").queryParameters), isFramed: true)

@@ -7,7 +7,7 @@ import Testing
 
 /// Detection of mounts that a node is missing.
 @Suite struct MountCheckTests {
-    /// `mounted` has the kind of file system at each point.
+    /// Runs the check; `mounted` maps each mount point to its file system type.
     private func missing(
         _ check: inout MountCheck, mounted: [String: String] = [:], configured: [String] = []
     ) -> [String] {

@@ -7,7 +7,8 @@ import Testing
 @testable import Daemon
 @testable import Reports
 
-/// What a node concludes from its dials and its peers' complaints; nothing here opens a socket.
+/// How a node judges its reachability from its own connection attempts and its peers' reports,
+/// without sockets.
 @Suite struct ReachabilityTests {
     private let ring = (1...5).map { (number: UInt8) in
         NodeStatus(

@@ -199,7 +199,7 @@ import Testing
         _ schemas: JSONSchema
     ) async throws -> (Bool, TestAPI.Answer) {
         let operation = schemas.document["paths", route[1], route[0].lowercased()]
-        // No node has a task's ID, so none is evicted.
+        // `{id}` is always a task's ID, which matches no node, so the evict route removes nobody.
         let path = route[1].replacing("{id}", with: task)
         guard template.hasPrefix("?") else {
             let body = route[2].replacing("%", with: template).replacing("%", with: value)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Daemon
 
-/// Files as editors save them.
+/// Reading text files in the forms in which editors save them.
 @Suite struct SavedFileTests {
     struct Style: CustomTestStringConvertible, Sendable {
         let testDescription: String

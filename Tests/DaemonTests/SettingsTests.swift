@@ -18,7 +18,8 @@ import Testing
             #expect(throws: StartFailure.self) { _ = try DataDirectory(path) }
             _ = consume first
         }
-        // A process forked as the first daemon ended may briefly hold its lock.
+        // A child process that was forked while the first daemon still held the directory lock may
+        // keep the lock briefly.
         let second = try DataDirectory(path)
         #expect(try second.keys.seed() == seed)
         let attributes = try FileManager.default.attributesOfItem(atPath: "\(path)/node.key")
@@ -90,7 +91,7 @@ import Testing
         #expect(try keys.drawNextKey().publicKey == next.publicKey)
         let attributes = try FileManager.default.attributesOfItem(atPath: "\(path)/node.key.next")
         #expect((attributes[.posixPermissions] as? Int) == 0o600)
-        // Keeping any other key replaces nothing.
+        // `keep` replaces the current key only if it is given the pending next key.
         try keys.keep(NodeKey(seed: first).publicKey)
         #expect(try keys.seed() == first)
         try keys.keep(next.publicKey)
@@ -113,7 +114,7 @@ import Testing
             ),
         ]
         for (name, read) in readers {
-            // A link to itself: not even root can read it.
+            // Make the file a symlink to itself, so that not even root can read it.
             let file = "\(path)/\(name)"
             try FileManager.default.createSymbolicLink(atPath: file, withDestinationPath: name)
             let failure = #expect(throws: StartFailure.self, "\(name)") { try read() }

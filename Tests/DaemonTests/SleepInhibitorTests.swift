@@ -6,7 +6,7 @@ import Testing
 
 @testable import Daemon
 
-/// The lock against sleep, with a script in place of `systemd-inhibit`.
+/// Inhibiting system sleep, tested with a script in place of `systemd-inhibit`.
 @Suite(.timeLimit(.minutes(30))) final class SleepInhibitorTests {
     private let folder = FileManager.default.temporaryDirectory.path + "/magpie-sleep-\(UUID())"
 

@@ -7,7 +7,7 @@ import Testing
 @testable import Daemon
 @testable import NodeIO
 
-/// A member that serves another node's blobs as a test says.
+/// A fake member that serves another node's blobs, with replies that the test controls.
 struct StandInPeer: BlobProvider {
     /// Makes a reply from a request, its sender and the genuine reply.
     typealias Answer = @Sendable (BlobRequest, NodeID, BlobContent) async throws -> BlobContent?
@@ -15,7 +15,7 @@ struct StandInPeer: BlobProvider {
     private let provider: StoreProvider
     private let answer: Answer
 
-    /// Runs `body` while such a member listens.
+    /// Runs `body` while a fake member listens and replies with `answer`.
     static func run(
         serving node: BlobNode, answering answer: @escaping Answer,
         _ body: (BlobPeer) async throws -> Void
@@ -38,7 +38,7 @@ struct StandInPeer: BlobProvider {
         await transport.close()
     }
 
-    /// Runs `body` while a member listens that stalls after `sizeBytes`.
+    /// Runs `body` while a fake member listens; the member stalls after sending `sizeBytes`.
     static func run(
         serving node: BlobNode, stallingAfter sizeBytes: Int,
         _ body: (BlobPeer) async throws -> Void

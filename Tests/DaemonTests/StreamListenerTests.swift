@@ -13,7 +13,7 @@ import Testing
 
         private var rest: (() -> Void)?
 
-        /// Whether the connection was told to close, and has not.
+        /// Whether a close was requested and is still being delayed.
         var isClosing: Bool { rest != nil }
 
         func close(

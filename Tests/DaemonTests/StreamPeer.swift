@@ -22,7 +22,7 @@ struct StreamPeer: Sendable {
     let loop: any EventLoop
     private let arrivals: AsyncStream<(bytes: [UInt8], source: PeerAddress)>
     private let refusals: AsyncStream<StreamRefusal>
-    /// The members with whom streams have ended.
+    /// Yields a member's ID each time a stream connection with it ends.
     let ends: AsyncStream<NodeID>
 
     static let ipv4: [UInt8] = [127, 0, 0, 1]
@@ -123,7 +123,7 @@ struct RawConnection: Sendable {
         return RawConnection(channel: channel, ear: ear)
     }
 
-    /// Connects with TLS as this configuration says, and trusts anybody.
+    /// Connects with the given TLS configuration, and accepts any server certificate.
     static func open(
         to peer: PeerAddress, configuration: TLSConfiguration
     ) async throws -> RawConnection {

@@ -9,7 +9,7 @@ import Testing
 @testable import Daemon
 @testable import NodeIO
 
-/// Nodes that fetch one tree pass its blobs on, over real sockets.
+/// Nodes that fetch the same tree share its blobs with each other, over real sockets.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct SwarmTests {
     enum Neighbour: CaseIterable { case sound, damaged, dead }

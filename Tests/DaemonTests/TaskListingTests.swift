@@ -3,7 +3,7 @@ import NIOHTTP1
 import TestSupport
 import Testing
 
-/// The window of the task list.
+/// Which tasks the API lists when a request limits their number or age.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TaskListingTests {
     @Test func `a limit keeps the newest tasks in order, and counts the others`() async throws {
         try await TestAPI.run { api in

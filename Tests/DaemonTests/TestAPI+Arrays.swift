@@ -6,7 +6,9 @@ import NIOHTTP1
 import Testing
 
 extension TestAPI {
-    /// Submits a shell script that sees `shared` as `/shared` if the folder exists; returns the ID.
+    /// Submits a shell script, and returns the task's ID.
+    ///
+    /// If the folder `shared` exists, the task has it mounted at `/shared`.
     func submit(script: String, _ edit: (inout SpecView) -> Void = { _ in }) async throws -> String
     {
         var spec = SpecView(command: ["sh", "-c", "i=$MAGPIE_ARRAY_INDEX; \(script)"])
@@ -21,12 +23,12 @@ extension TestAPI {
         return try answer.value(SubmitReply.self).task.id
     }
 
-    /// A task or member; with `isEnded`, once it has ended.
+    /// Fetches a task or an array member; with `isEnded`, waits until it has ended.
     func task(_ id: String, isEnded: Bool = false) async throws -> TaskView {
         try await ask(.GET, APIPaths.task(id) + (isEnded ? "?wait=50" : "")).value(TaskView.self)
     }
 
-    /// Reads a stream of frames until it ends, or `isLast` says so.
+    /// Reads a stream of frames until it ends, or until `isLast` returns true for a frame.
     func frames<Frame: Decodable>(
         _ type: Frame.Type, _ path: String, until isLast: (Frame) throws -> Bool = { _ in false }
     ) async throws -> [Frame] {
@@ -45,7 +47,7 @@ extension TestAPI {
         return frames
     }
 
-    /// Checks that a request is refused with a status and some words.
+    /// Checks that a request is refused with this HTTP status, and a message that contains `words`.
     func expectRefusal(
         _ method: HTTPMethod, _ path: String, _ body: String? = nil, _ status: Int, _ words: String,
         sourceLocation: SourceLocation = #_sourceLocation

@@ -77,7 +77,7 @@ struct TestAPI: Sendable {
             let (ports, opened) = AsyncStream<Int>.makeStream()
             let tokens = try APITokenService(dataDirectory: folder)
             let listener = isSecure ? APIListener.tls(try certificate(in: folder)) : .openLoopback
-            // A closed port: no test may reach for a public registry.
+            // Use a closed port as the default registry, so that no test contacts a public one.
             guard let registry = RegistryHost("127.0.0.1:1") else { throw CancellationError() }
             let server = APIServer(
                 driver: driver, tokens: tokens, defaultRegistry: registry,
@@ -126,7 +126,7 @@ struct TestAPI: Sendable {
             in: folder, name: "alone", at: PeerAddress(ip: [127, 0, 0, 1], port: 0))
     }
 
-    /// A client that trusts the node's certificate alone.
+    /// An HTTP client that trusts only the node's certificate.
     private static func client(in folder: String) throws -> HTTPClient {
         var tls = TLSConfiguration.makeClientConfiguration()
         tls.trustRoots = .certificates(

@@ -27,7 +27,8 @@ struct TransportTests {
             try await one.send(frame, to: place, of: all.id, via: channel)
             let heard = try #require(await all.next())
             #expect(heard.bytes == frame)
-            // Not as `::ffff:127.0.0.1`: one peer has one address.
+            // An IPv4 peer must not appear as `::ffff:127.0.0.1`, or one peer would have two
+            // addresses.
             #expect(heard.source.ip == ip)
             let answer = StreamPeer.frame(of: all.id, [3])
             try await all.send(answer, to: one.address, of: one.id, via: channel)
@@ -75,7 +76,7 @@ struct TransportTests {
         try await here.send(StreamPeer.frame(of: here.id, [8]), to: there.address, of: there.id)
         #expect(await there.next()?.bytes == large)
         #expect(await there.next()?.bytes == StreamPeer.frame(of: here.id, [8]))
-        // One byte more is a reason to close the connection.
+        // A frame one byte over the size limit makes the receiver close the connection.
         try await here.send(large + [0], to: there.address, of: there.id)
         #expect(await there.refusal() == .badFrame)
         await here.close()
@@ -130,7 +131,7 @@ struct TransportTests {
         #expect(await there.next()?.bytes == frame)
         try await retired.send(frame + [0], to: there.address, of: there.id)
         #expect(await there.refusal() == .badFrame)
-        // A connection to the node needs its new key, unless any key is accepted.
+        // A connection to the node now needs its new key, unless the caller accepts any key.
         let answer = StreamPeer.frame(of: there.id, [2])
         try await there.send(answer, to: here.address, of: node)
         #expect(await here.next()?.bytes == answer)

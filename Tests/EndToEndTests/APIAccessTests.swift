@@ -72,7 +72,8 @@ struct APIAccessTests {
     @Test func `the role submit cannot mount a shared folder as another user`() async throws {
         try await withStage(["--shared-dir", "/srv/home"]) { stage in
             try await stage.login("submit")
-            // The last source may be the folder's real path, or become a link into it.
+            // `/srv/b` is refused too: it might be the shared folder's real path, or become a
+            // symlink into it.
             for source in ["/srv/home/bob", "/srv//./home", "/srv", "/srv/b"] {
                 let run = try await stage.client("-N", stage.api, "run", "-v", "\(source):/m", "id")
                 #expect(run.errors.contains("runs as its submitter"), "\(run.errors)")
@@ -135,7 +136,8 @@ struct APIAccessTests {
             try await eventually("the token expires") {
                 try await stage.client("-N", stage.api, "nodes").errors.contains("has expired")
             }
-            // Neither token is written anywhere but where it belongs.
+            // The token must not appear in the daemon's log, and only its owner may read the login
+            // file.
             let log = try String(
                 contentsOfFile: stage.node.dataDirectory.path + ".log", encoding: .utf8)
             #expect(!log.contains(text) && !log.contains(text.suffix(20)))

@@ -2,7 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The durability of an acknowledged submission, and the warning if it falls short.
+/// How durable an acknowledged submission is, and the warning when it is on fewer disks than
+/// requested.
 @Suite(.needsCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct AcknowledgementTests {
     @Test func `a submission says on how many disks it is, and is there when its node is gone`()

@@ -3,11 +3,14 @@ import Glibc
 import TestSupport
 import Testing
 
-/// A steady load of arrays whose members leave their own evidence on a shared volume.
+/// A steady load of arrays whose members record what they do in a journal on a shared volume.
 ///
-/// A member holds a file lock for as long as any of its processes lives, and reports in a journal
-/// when it finds the lock taken. One long task runs throughout, so that drains and losses must move it.
-/// A paused member would keep its lock, so these are killed; `FencingTests` has the paused ones.
+/// To detect overlapping attempts, a member holds a file lock while any of its processes lives, and
+/// reports in the journal if it finds the lock taken. One long task runs throughout, so that drains
+/// and node losses must move it.
+///
+/// A paused member would keep its lock, so these tasks are killed instead of paused when a lease
+/// ends. `FencingTests` covers pausing.
 actor ArrayLoad {
     /// A line of the journal.
     private struct Entry {
@@ -43,7 +46,9 @@ actor ArrayLoad {
         entry = node
     }
 
-    /// Submits through `node` from now on; returns once the former node may be killed.
+    /// Submits through `node` from now on.
+    ///
+    /// Waits for the pending submission, so that the caller may then kill the previous node.
     func enter(through node: TestNode) async {
         entry = node
         _ = await submission?.result
@@ -57,7 +62,8 @@ actor ArrayLoad {
             while !Task.isCancelled {
                 ended += journal(from: &read).count { $0.event == "end" }
                 if arrays.count * Self.arraySize - ended < Self.backlog {
-                    // A separate `Task`, because a canceled client may still have submitted.
+                    // Submit in a separate `Task` that is never canceled: an interrupted client
+                    // might have submitted an array whose ID the test would never learn.
                     let next = Task { try await submit(Self.arraySize, "sleep 1.5") }
                     submission = next
                     arrays.append(try await next.value)
@@ -72,7 +78,7 @@ actor ArrayLoad {
         _ = await feeder?.result
     }
 
-    /// Writes a line of the test's into the journal, in order with those of the tasks.
+    /// Appends an event of the test itself to the journal, in order with the tasks' events.
     nonisolated func note(_ event: String, _ node: String) throws {
         let file = open(shared.path + "/journal", O_WRONLY | O_APPEND | O_CLOEXEC)
         defer { close(file) }
@@ -91,7 +97,7 @@ actor ArrayLoad {
         }
     }
 
-    /// Where the long task runs; waits if it is on its way to another node.
+    /// The node that runs the long task; waits if the task is moving to another node.
     func nodeOfLongTask() async throws -> String {
         let task = longArray + "_1"
         try await eventually("the long task runs") { @Sendable [self] in
@@ -129,7 +135,8 @@ actor ArrayLoad {
             default: break
             }
         }
-        // Only a drain's deadline sends SIGTERM. The guard kills without a trace.
+        // A move by a drain's deadline sends SIGTERM, so the task logs `stopped` first. After a
+        // node loss the guard kills the task, so its last entry is `start`.
         let history = lines.filter { $0.task == longArray + "_1" }
         let moves = zip(history, history.dropFirst()).filter {
             $1.event == "start" && $0.node != $1.node
@@ -155,7 +162,7 @@ actor ArrayLoad {
         return journal(from: &start)
     }
 
-    /// The entries from a byte offset on, which then moves to the end.
+    /// Returns the journal's entries from byte `offset` on, and advances `offset` to the end.
     private nonisolated func journal(from offset: inout Int) -> [Entry] {
         let bytes = journalBytes.dropFirst(offset)
         offset += bytes.count

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Arrays as a user types them, through a node that runs nothing.
+/// Arrays, tested with the client's commands through a node that runs no tasks itself.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ArrayTests {
     @Test func `arrays run, print, return files, stop and are retried`() async throws {

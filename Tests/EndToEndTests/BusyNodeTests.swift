@@ -6,16 +6,17 @@ import NIOHTTP1
 import TestSupport
 import Testing
 
-/// What keeps a node's lease while its tasks use the whole machine.
+/// The measures that let a node keep its lease while its tasks saturate the machine.
 ///
-/// These tests load nothing, so others can run beside them. `Scripts/trials/load` does load a machine.
+/// These tests create no real load, so others can run beside them. `Scripts/trials/load` does load
+/// a machine.
 @Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct BusyNodeTests {
     @Test(.slow, .enabled(if: access("/dev/loop-control", W_OK) == 0, "this needs a loop device"))
     func `tasks keep running while all disks and logs hang for longer than a lease`() async throws {
         try await Checkout.withScratchDirectory { scratch in
             let disk = scratch.path + "/disk"
-            // The loop device goes with its last mount.
+            // Unmounting also frees the loop device.
             defer { umount2(disk, Int32(MNT_DETACH)) }
             try await TestCluster.run(
                 of: 4, options: TestCluster.shortLease, ownOptions: [0: ["--label", "first=yes"]],
@@ -59,7 +60,8 @@ struct BusyNodeTests {
             """
         let freezer = Task { try await Program.run("/bin/sh", ["-c", script, "sh", disk]) }
         try await eventually("the disk is frozen") { access(disk + ".frozen", F_OK) == 0 }
-        // A claim gives the voters something to store, and a silent node something to log.
+        // Cause writes to the frozen disk: the voters must store the new task's claim, and the
+        // stopped node's peers log its silence.
         async let submission = first.client("run", "-d", "true")
         await other.signal(SIGSTOP)
         let renewing = Task {
@@ -81,7 +83,7 @@ struct BusyNodeTests {
         #expect(task.state == "running" && task.attempt == 1)
     }
 
-    /// How often a node has renewed its lease, which lasts for four renewals.
+    /// How often a node has renewed its lease; a lease lasts four renewal intervals.
     private func renewals(of node: TestNode) async throws -> Int {
         let url = URL(httpURLWithSocketPath: node.dataDirectory.path + "/api.sock", uri: "/metrics")
         var request = HTTPClientRequest(url: url?.absoluteString ?? "")
@@ -99,7 +101,8 @@ struct BusyNodeTests {
     func `the event loop and the guard get priority, and tasks don't inherit it`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
-            // Process 1 is the guard's child.
+            // Print the nice values of the container's process 1 and of the task, then the task's
+            // locked memory. Process 1 is the guard's child, so it has the guard's priority.
             let script =
                 "cut -d' ' -f19 /proc/1/stat; nice; awk '/VmLck/ {print $2}' /proc/$$/status"
             let task = try await node.client("run", "sh", "-c", script)
@@ -107,7 +110,8 @@ struct BusyNodeTests {
             let daemon = "/proc/\(try #require(await node.processID))"
             let threads = try await Program.run(
                 "/bin/sh", ["-c", "sed 's/.*) //' \(daemon)/task/*/stat | cut -d' ' -f17"])
-            // The event loop, and the watchers of memory, memory peaks, disk and process IDs.
+            // Five threads have raised priority: the event loop, and the watchers of memory, memory
+            // peaks, disk and process IDs.
             #expect(threads.output.split(separator: "\n").count { $0 == "-10" } == 5)
             let memory = try String(contentsOfFile: daemon + "/smaps_rollup", encoding: .utf8)
             #expect(memory.contains(/Locked: +[1-9]/), "\(memory)")

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Work goes on while daemons die and return.
+/// Tasks keep running while daemons are killed and restarted.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ChurnTests {
     static let taskCount = 200
@@ -37,7 +37,7 @@ struct ChurnTests {
         }
     }
 
-    /// Only the sponsor knows of the admission.
+    /// Scenario: the joiner's sponsor is the only member that knows of its admission.
     @Test func `a joiner works with absent members, though its sponsor is gone`()
         async throws
     {
@@ -86,7 +86,7 @@ struct ChurnTests {
         return ids
     }
 
-    /// Kills one daemon after the other, never the first, and starts it again from its disk.
+    /// Kills each daemon but the first in turn, and restarts it from its data directory.
     private func churn(_ cluster: TestCluster) async throws {
         while !Task.isCancelled {
             for node in cluster.nodes.dropFirst() where !Task.isCancelled {

@@ -105,7 +105,8 @@ struct ClientCommandTests {
         #expect(result.errors.contains("'caf\\351' is not UTF-8"), "\(result.errors)")
     }
 
-    /// What a program writes arrives as it is: zeros, broken UTF-8, no end of line.
+    /// Checks that output arrives unchanged, even with NUL bytes, invalid UTF-8 or no final
+    /// newline.
     private func checkBytes(_ cluster: TestCluster) async throws {
         var random = SystemRandomNumberGenerator()
         var bytes = Data((0..<300_000).map { _ in UInt8.random(in: 0...255, using: &random) })
@@ -149,7 +150,7 @@ struct ClientCommandTests {
         }
     }
 
-    /// Many readers of one task read the same, and leave nothing open.
+    /// Checks that many readers of one task get the same output, and leave no descriptor open.
     private func checkReaders(_ cluster: TestCluster) async throws {
         let node = cluster.nodes[2]
         let reply = try await cluster.nodes[0].client(
@@ -268,7 +269,8 @@ struct ClientCommandTests {
                     "trap 'echo no' INT; echo up; while :; do sleep 0.05; done",
                 ], of: node, errors: errors
             ) { _, id in
-                // Each SIGINT prints a line; a second one within a second cancels.
+                // The client prints a line for each SIGINT; a second SIGINT within a second cancels
+                // the task.
                 kill(id, SIGINT)
             }
             #expect(twice.code == 143, "\(twice.errors)")
@@ -305,7 +307,8 @@ struct ClientCommandTests {
         Farewell(
             signal: SIGHUP, script: "trap 'echo bye; exit 0' HUP", code: 0, output: "up\nbye\n",
             state: "complete"),
-        // The client must cancel: after a mere signal, the task would restart.
+        // With `--restart always` the client must cancel the task. If it only forwarded the signal,
+        // the task would restart.
         Farewell(
             signal: SIGHUP, options: ["--restart", "always"], script: "trap 'exit 7' TERM",
             code: 7, output: "up\n", state: "canceled"),
@@ -345,15 +348,17 @@ struct ClientCommandTests {
             // A second attempt prints nothing, and runs until it is canceled.
             let told = try await loseNode(
                 of: "trap 'echo told' HUP; [ -e /s/2 ] || echo up; touch /s/2", at: "told", cluster)
-            // An attempt that has not started yet is killed, and gives 137.
+            // The cancel gives 143 (SIGTERM), or 137 (SIGKILL) if the second attempt had not
+            // started yet.
             #expect([137, 143].contains(told.code), "\(told.errors)")
             #expect(told.errors.contains("canceled"), "\(told.errors)")
         }
     }
 
-    /// Runs a script and then an endless loop; the node is lost when the script prints `last`.
+    /// Runs a task of `script` plus an endless loop, and kills its node when it prints `last`.
     ///
-    /// An earlier line "up" sends the client SIGHUP. The node is restarted at the end.
+    /// If the task prints "up" before that, the client is sent SIGHUP. The node is restarted at the
+    /// end.
     private func loseNode(
         of script: String, at last: String, _ cluster: TestCluster
     ) async throws -> ProgramResult {
@@ -395,7 +400,7 @@ struct ClientCommandTests {
         }
     }
 
-    /// A task that no node has taken is canceled.
+    /// Checks that a task that is still queued gets canceled.
     private func checkQueued(_ node: TestNode) async throws {
         let client = Program.path("client")
         let script =
@@ -423,7 +428,7 @@ struct ClientCommandTests {
         let id = try #require(words.last)
         #expect(try await node.client("cancel", id).code == 0)
         #expect(try await node.client("wait", id).code == 143)
-        // A second attempt that is canceled before it has started would end with 137.
+        // Check that there was no second attempt, which could have changed the exit code to 137.
         let task = try await node.client("status", "-o", "json", id).output
         #expect(task.contains(/"attempt" *: *1/) && !task.contains(/"attempt" *: *2/), "\(task)")
     }

@@ -13,7 +13,8 @@ struct ClientLossTests {
     {
         try await TestCluster.run(of: 2) { cluster in
             let (node, other) = (cluster.nodes[0], cluster.nodes[1])
-            // The reply waits for a second disk, and the restart happens meanwhile.
+            // Freeze the other node, so that the reply to the submission, which waits for a second
+            // disk, is still pending at the restart.
             await other.signal(SIGSTOP)
             async let submission = node.client("run", "-d", "true")
             try await eventually("the task is there") {

@@ -2,10 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What the client writes, and what it does when it can't.
+/// The client's output, and its behaviour when it cannot write that output.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ClientOutputTests {
-    /// Runs a script in which `client` is this package's, talking to `node`.
+    /// Runs a script in which `client` is the built client program, connected to `node`.
     private func shell(_ script: String, _ node: TestNode) async throws -> ProgramResult {
         try await Program.run(
             "/bin/sh", ["-c", "PATH=\(Program.folder.path):$PATH; \(script)"],
@@ -97,7 +97,8 @@ struct ClientOutputTests {
                 #expect(shown.contains("+09:00") && !shown.contains("Z"), "\(shown)")
             }
             #expect(try await !client("status -o json \(id)").contains("+09:00"))
-            // Read as UTC, this time would lie nine hours after the output.
+            // A time without a zone is read as local time. With `Z` appended it is nine hours
+            // later, and so after all output.
             let local = try await client("logs -t \(id)").prefix(19)
             #expect(try await client("logs --since \(local) \(id)") == "hi\n")
             #expect(try await client("logs --since \(local)Z \(id)") == "")

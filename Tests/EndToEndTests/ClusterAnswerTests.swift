@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// `health`, `run`, `status` and `why` give the cluster's answer, through any node.
+/// `health`, `run`, `status` and `why` report on the whole cluster, whichever node is asked.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ClusterAnswerTests {
     private func shell(at node: TestNode, in cluster: TestCluster) -> UserShell {

@@ -2,9 +2,11 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Today's programs against what each release stored and offered (`Docs/Reference/Upgrading.md`).
+/// Checks the current programs against each release's stored data and interfaces
+/// (`Docs/Reference/Upgrading.md`).
 ///
-/// The scripts in `Tests/Compatibility` do the work, since they must also run the released programs.
+/// The scripts in `Tests/Compatibility` do the work, since they must also run the released
+/// programs.
 @Suite(.needsCore, .serialized, .needs("jq"), .timeLimit(.minutes(30)))
 struct CompatibilityTests {
     private static let releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"]
@@ -57,10 +59,11 @@ struct CompatibilityTests {
         return result.output
     }
 
-    /// Expects a script to print, for today's programs, every line that it printed for each release.
+    /// Expects `script` to still print every line that `file` records for each earlier release.
     private func expectFacts(of file: String, from script: String) async throws {
         let lines = try await output(of: script).split(separator: "\n")
-        // A key that was null is recorded without a type, and may have any type today.
+        // Lines have the form `key: type`, but a key that was null was recorded without a type. Add
+        // the bare keys, so that such a line matches any current type.
         let today = Set(lines + lines.map { $0.split(separator: ": ")[0] })
         for release in Self.releases {
             let recorded = try String(contentsOfFile: path(file, release), encoding: .utf8)

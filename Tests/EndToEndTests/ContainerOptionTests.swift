@@ -3,7 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Options of tasks, signals and measurements, by way of nodes that do not run the task.
+/// Task options, signals and usage measurements, requested through nodes that do not run the task.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ContainerOptionTests {
     struct Row: CustomTestStringConvertible, Sendable {
@@ -131,7 +131,8 @@ struct ContainerOptionTests {
             }
             let nonsense = try await cluster.nodes[1].client("kill", "-s", "NOPE", id)
             #expect(nonsense.code == 1 && nonsense.errors.contains("NOPE"))
-            // Only one node runs the task; from the other, the signal crosses the network.
+            // Pick either node. If it is not the one that runs the task, the signal must cross the
+            // network.
             let other = cluster.nodes[Bool.random() ? 0 : 1]
             #expect(try await other.client("kill", "-s", "SIGUSR1", id).code == 0)
             #expect(try await other.client("wait", id).code == 9)

@@ -4,14 +4,15 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// How daemons begin and end, and what they say when they can't.
+/// How daemons start and stop, and the errors that they print when they can't.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DaemonLifecycleTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let words: String
         let arguments: [String]
         var before: [String] = []
-        /// Whether a join request was sent; if so, the node's key is kept whatever the reply.
+        /// Whether the daemon got as far as sending a join request; if so, it keeps its key file
+        /// even if the join fails.
         var hasAsked = false
         var testDescription: String { words }
     }
@@ -75,7 +76,7 @@ struct DaemonLifecycleTests {
         Set(try FileManager.default.contentsOfDirectory(atPath: folder))
     }
 
-    /// The options of a daemon that would start in a directory of its own.
+    /// Valid options for starting a daemon in a directory of its own.
     private static func usual(_ folder: String, _ name: String) -> [String] {
         [
             "--data-dir", "\(folder)/\(name)", "--bind", LoopbackAddresses.draw(1)[0],

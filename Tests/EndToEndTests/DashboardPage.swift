@@ -13,7 +13,7 @@ final class DashboardPage: Sendable {
     struct Reading: Decodable, Equatable {
         /// Whether the page says that it cannot reach its node.
         var isStale = false
-        /// The verdict; `nil` until the node's first answer.
+        /// Whether the page shows the cluster as healthy; `nil` until the node's first answer.
         var isHealthy: Bool?
         /// The text of the health panel, with problems and remedies.
         var health = ""

@@ -26,7 +26,7 @@ final class DatagramTap: Sendable {
 
     /// Starts capturing; requires root.
     init() throws {
-        // All protocols (ETH_P_ALL), in the network's order of bytes.
+        // 3 is ETH_P_ALL (all protocols), in network byte order.
         socket = Glibc.socket(AF_PACKET, Int32(SOCK_DGRAM.rawValue), Int32(UInt16(3).bigEndian))
         guard socket >= 0 else { throw NeverHappened(description: "no packet socket: \(errno)") }
         var size: Int32 = 64 << 20
@@ -75,7 +75,7 @@ final class DatagramTap: Sendable {
         defer { close(speaker) }
         var target = sockaddr_in()
         target.sin_family = sa_family_t(AF_INET)
-        // Nobody listens at the port named discard (RFC 863).
+        // Send to the discard port (RFC 863), where nothing listens.
         target.sin_port = UInt16(9).bigEndian
         inet_pton(AF_INET, "127.0.0.1", &target.sin_addr)
         let bytes = Array(text.utf8)

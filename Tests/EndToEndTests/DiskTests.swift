@@ -35,7 +35,7 @@ struct DiskTests {
         }
         let refused = try await node.client("run", "-d", "true")
         #expect(refused.errors.contains("disk"), "\(refused.errors)")
-        // Outlast a lease: renewing it must not need the disk.
+        // Wait for longer than a lease, to check that renewing it needs no disk write.
         let before = count()
         try await eventually("the task goes on for longer than a lease") { count() > before + 400 }
         try mount.empty()

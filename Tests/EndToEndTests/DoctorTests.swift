@@ -23,7 +23,8 @@ import Testing
         #expect(lines.contains("Delegate=yes"))
     }
 
-    /// Otherwise a volume on a network file system is an empty directory after boot.
+    /// Without this order, a volume on a network file system would be an empty directory after
+    /// boot.
     @Test func `the daemon starts after the network's file systems`() throws {
         let after = try unit().split(separator: "\n").filter { $0.hasPrefix("After=") }
             .flatMap { $0.dropFirst("After=".count).split(separator: " ") }
@@ -66,7 +67,9 @@ import Testing
         #expect(try unit().contains("\nLimitMEMLOCK=8M:infinity\n"))
     }
 
-    /// NVIDIA's unit in toolkit 1.19.0; the second row shows that the check finds a cycle.
+    /// The CDI service is ordered like NVIDIA's unit in toolkit 1.19.0.
+    ///
+    /// The second argument adds an ordering cycle, to show that the check would detect one.
     @Test(
         .enabled(
             if: FileManager.default.isExecutableFile(atPath: OperatorTests.analyzer),

@@ -3,7 +3,8 @@ import Glibc
 import TestSupport
 import Testing
 
-/// A copied data directory runs on another port while the original lives: the younger daemon ends.
+/// If a copy of a data directory is started on another port while the original runs, the newer
+/// daemon exits.
 @Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct DuplicateNodeTests {
     @Test func `a copy ends with an error, and the original does not notice`() async throws {

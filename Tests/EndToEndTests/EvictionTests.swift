@@ -3,7 +3,8 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// An evicted node's tasks run once elsewhere, and its key is refused for good.
+/// An evicted node's tasks move to other nodes without running twice, and its key is refused
+/// permanently.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct EvictionTests {
     @Test func `tasks of an evicted node run elsewhere once, and it can't come back`() async throws
@@ -53,7 +54,8 @@ struct EvictionTests {
             #expect(unknown.code == 1 && unknown.errors.contains("there is no node nobody"))
             let itself = try await asker.client("nodes", "evict", asker.name)
             #expect(itself.code == 1 && itself.errors.contains("can't evict itself"))
-            // This node sponsored all others, so a cascade would leave nobody.
+            // `asker` sponsored all other nodes, so evicting it with `--cascade` would evict them
+            // all.
             let cascade = try await cluster.nodes[1].client(
                 "nodes", "evict", "--cascade", asker.name)
             #expect(cascade.code == 1, "\(cascade.output)")
@@ -157,7 +159,8 @@ struct EvictionTests {
         #expect(joined.code == 1)
         #expect(joined.errors.contains("key was evicted"), "\(joined.errors)")
 
-        // A disk copy from before the eviction learns of it from the peers.
+        // A daemon started from a disk copy that predates the eviction learns from its peers that
+        // it is evicted.
         let ghost = TestNode(
             name: "ghost", address: LoopbackAddresses.draw(1)[0], dataDirectory: copy,
             options: TestCluster.shortLease,

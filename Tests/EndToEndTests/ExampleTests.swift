@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The examples that need nothing but a cluster; `Scripts/trials/snakemake` runs the other.
+/// Runs the examples that need only a cluster; `Scripts/trials/snakemake` runs the Snakemake one.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ExampleTests {
     @Test func `the sweep and the pipeline give their results`() async throws {

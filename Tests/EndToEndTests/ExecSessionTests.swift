@@ -8,7 +8,7 @@ import Testing
 /// Exec sessions and task input, both through the node that runs the task and through other nodes.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ExecSessionTests {
-    /// Starts a task that stays, and waits until every node knows that it runs.
+    /// Starts a long-running task, and waits until every node knows that it runs.
     private func sleeper(
         _ cluster: TestCluster, _ options: String...
     ) async throws -> String {
@@ -118,7 +118,7 @@ struct ExecSessionTests {
         }
     }
 
-    /// How many processes of this machine sleep for so many seconds.
+    /// How many processes on this machine run `sleep` with this number of seconds.
     private func sleepers(_ seconds: Int) -> Int {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
         return names.count { name in
@@ -143,7 +143,8 @@ struct ExecSessionTests {
                 #expect(result.code == 137)
                 try await eventually("nothing is left") { sleepers(seconds) == 0 }
             }
-            // Kill and restart the task's daemon, the client's, or one that is both.
+            // Kill and restart a daemon during an exec: the one that runs the task, the one that
+            // the client is connected to, and one that does both.
             let json = try await cluster.nodes[0].client("status", "-o", "json", id).output
             let task = try JSONDecoder().decode(TaskView.self, from: Data(json.utf8))
             let holder = try #require(cluster.nodes.first { $0.name == task.node })
@@ -217,7 +218,8 @@ struct ExecSessionTests {
             let (node, holder) = (cluster.nodes[0], cluster.nodes[nodeCount - 1])
             let pipe = cluster.folder.appendingPathComponent("pipe").path
             #expect(mkfifo(pipe, 0o600) == 0)
-            // The shell itself keeps the pipe open: its input does not end.
+            // The shell keeps the pipe open for writing, so the client never sees the end of its
+            // input.
             async let ending = shell(
                 node,
                 "exec 3<>\(pipe); echo one >&3; $client run -i --constraint @node=node\(nodeCount) sh -c '\(script)' < \(pipe)"

@@ -12,7 +12,7 @@ struct FencingTests {
         case killed
         /// The daemon is frozen for longer than its lease; its container is not.
         case frozen
-        /// The node can't be reached, nor reach anybody.
+        /// The node is cut off from the network in both directions.
         case cutOff
     }
 
@@ -80,7 +80,7 @@ struct FencingTests {
             .map(String.init)
     }
 
-    /// The runs of consecutive writes under the same token.
+    /// Groups consecutive writes that have the same fencing token, and counts each group.
     private func blocks(_ beats: URL) -> [(token: String, count: Int)] {
         tokens(beats).reduce(into: []) { blocks, token in
             if blocks.last?.token == token {

@@ -18,7 +18,8 @@ struct FillingTests {
         try await run("client run --array 1-12 perl -e 'vec($x, 150 << 20, 8) = 1; sleep 6'")
     }
 
-    /// Both tasks use little memory until both run, so measuring cannot keep them off one node.
+    /// Both tasks use little memory until both are running, so the node admits both despite
+    /// measuring their use.
     @Test(arguments: ["on-node-loss", "never"])
     func `a task killed for its node's lack of memory restarts, if it may`(restart: String)
         async throws

@@ -2,7 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Only an operator can free a task that waits for a lost node, once the node's session ended.
+/// A task that waits for a lost node is freed only by an operator, and only after the node's
+/// session has ended.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ForgetTests {
     @Test func `forget is refused while the node may be alive, and frees tasks that wait for it`()
@@ -53,7 +54,8 @@ struct ForgetTests {
         }
     }
 
-    /// Retries `nodes forget` by ID; each refusal must give a reason.
+    /// Retries `nodes forget` with the node's ID until it succeeds; each refusal must give a
+    /// reason.
     private func forget(
         _ node: TestNode, asking asker: TestNode, whileRefused check: () async throws -> Void
     ) async throws {

@@ -5,7 +5,7 @@ import Testing
 /// GPUs through real daemons; `/dev/zero` and `/dev/full` stand in for them.
 @Suite(.sharesCore, .timeLimit(.minutes(30)), .needsContainers)
 struct GPUTests {
-    /// Writes a CDI spec in UTF-16 with CRLF, as Windows would; GPUs are indexed in this order.
+    /// Writes a CDI spec that lists `gpus` in index order, encoded as Windows would (UTF-16, CRLF).
     private func writeSpec(_ gpus: [String], in folder: URL) throws {
         let devices = gpus.enumerated().map { index, gpu in
             "- name: '\(index)'\r\n  containerEdits:\r\n    additionalGids: [44]\r\n"

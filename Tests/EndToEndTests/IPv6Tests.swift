@@ -5,7 +5,10 @@ import Testing
 /// IPv6-only and dual-stack nodes.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct IPv6Tests {
-    /// A port outside other tests' range, since a wildcard bind conflicts with it on any address.
+    /// A port outside the range that other tests use.
+    ///
+    /// These tests bind the wildcard address, which conflicts with the same port on any other
+    /// address.
     private static func port() -> Int {
         let taken = LoopbackAddresses.ports
         return Int.random(in: (taken.lowerBound - 10_000)..<(taken.lowerBound - 2))

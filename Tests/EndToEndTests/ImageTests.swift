@@ -87,7 +87,7 @@ struct ImageTests {
             #expect(try await run(["--entrypoint", "/usr/bin/id"], ["--", "-u"]) == "77\n")
             #expect(try await run(["--entrypoint", ""], ["/usr/bin/id", "-g"]) == "78\n")
 
-            // The image's stop signal ends the task, which ignores SIGTERM.
+            // The task ignores SIGTERM, so only the image's own stop signal ends it promptly.
             let reply = try await node.client(
                 "run", "-d", "--grace", "60s", "--image", "app:1",
                 "trap '' TERM; trap 'echo told; exit 3' USR1; echo up; while :; do sleep 0.1; done")

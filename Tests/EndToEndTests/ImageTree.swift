@@ -3,7 +3,7 @@ import Model
 import Runner
 import TestSupport
 
-/// A small root file system, made of this machine's shell and what it needs to run.
+/// A small root file system that holds this machine's shell and the files that the shell needs.
 struct ImageTree {
     let folder: URL
 

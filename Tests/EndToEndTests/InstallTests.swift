@@ -23,7 +23,8 @@ import Testing
                 contentsOfFile: "\(prefix)/lib/systemd/system/magpie.service", encoding: .utf8)
             #expect(unit.contains("\nExecStart=\"\(prefix)/bin/daemon\" start\n"))
 
-            // The wrapper replaces the built daemon, its first argument, with the installed one.
+            // The wrapper drops its first argument, the path of the built daemon, and runs the
+            // installed daemon instead.
             let node = TestNode(
                 name: "installed", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("installed"), options: [],
@@ -148,7 +149,8 @@ import Testing
             return result.output.trimmingCharacters(in: .newlines)
         }
         try await node.start(["start"])
-        // With these options, neither a slow start nor a retry can pass for a surviving task.
+        // `--restart never` keeps a rerun from being mistaken for a task that survived.
+        // `--on-partition wait` lets the task survive a slow daemon restart.
         let task = try await client(
             "run", "-d", "--restart", "never", "--on-partition", "wait", "sh", "-c",
             "echo started; exec sleep infinity")

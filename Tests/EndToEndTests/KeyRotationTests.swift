@@ -58,7 +58,7 @@ struct KeyRotationTests {
         }
     }
 
-    /// Checks that no peer answers a disk copy from before the rotation.
+    /// Checks that no peer answers a daemon started from a disk copy that predates the rotation.
     private func standsAlone(_ copy: URL) async throws {
         let ghost = TestNode(
             name: "ghost", address: LoopbackAddresses.draw(1)[0], dataDirectory: copy,

@@ -69,7 +69,8 @@ struct LogTests {
         async throws
     {
         try await TestCluster.run(of: 2) { cluster in
-            // With a timestamp on each short line, this is many times the usual log size.
+            // Each short line is stored with a timestamp, so this output is many times the size
+            // that a node normally keeps of a log.
             let output = "seq 5300000"
             let copy = cluster.shared.appendingPathComponent("out").path
             let run = "\(Program.path("client")) run \(output) > \(copy) && cksum < \(copy)"
@@ -109,7 +110,8 @@ struct LogTests {
                 client run -d --array 1-2 --chunk 2 -v "$SHARED:/shared" \
                     sh -c "echo seed; seq 100000; [ \$MAGPIE_ARRAY_INDEX = 1 ] || $hold" >array
                 """#)
-            // A reader would keep a log from being trimmed.
+            // Watch the files instead of reading the logs, since a log is not trimmed while it has
+            // a reader.
             try await eventually("both logs are trimmed") { trimmedCount(on: holder) == 2 }
             try await run(
                 #"""
@@ -141,7 +143,8 @@ struct LogTests {
 
     @Test func `the last output outlives its node`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
-            // The task never ends, so its log is not stored, and only the peers' copies remain.
+            // The task never ends, so its final log is never stored. Once its node is gone, only
+            // the peers' copies remain.
             let id = try await submit(
                 "echo first; echo bad >&2; echo last; exec sleep 600",
                 ["--restart", "never", "--patience", "3s"],
@@ -153,7 +156,7 @@ struct LogTests {
                 try await cluster.tasks(seenBy: cluster.nodes[0]).first { $0.id == id })
             let holder = try #require(cluster.nodes.first { $0.name == task.node })
             let others = cluster.nodes.filter { $0.name != holder.name }
-            // The copy may arrive in parts, and stdout and stderr have no mutual order.
+            // The copy may arrive in parts, and stdout and stderr lines may come in either order.
             try await eventually("both others keep a copy of all") {
                 others.allSatisfy { node in
                     let folder = node.dataDirectory.appendingPathComponent("log-copies")

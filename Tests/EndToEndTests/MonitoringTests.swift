@@ -80,7 +80,8 @@ import Testing
             }
             let atStart = try await Set(node.metrics().samples.keys)
 
-            // The wait begins at the start time, unless a slow client submits after that.
+            // The queue wait is measured from the `--at` time, or from the submission if a slow
+            // client submitted later.
             let delayed = try await run("--at", "+1s", "true")
             _ = try await node.client("wait", delayed)
             let task = try await node.status(of: delayed)
@@ -91,7 +92,8 @@ import Testing
             let waited = try await total("queue_wait_seconds_sum")
             #expect(abs(waited - max((times[1] - max(times[0], times[2])).seconds, 0)) < 0.002)
 
-            // Two chunks, and two attempts, of which only the first counts as a queue wait.
+            // Add an array of two chunks, and a task with two attempts. Each chunk counts as a
+            // queue wait, but of the attempts only the first does.
             _ = try await node.client(
                 "wait", run("--array", "1-4", "--chunk", "2", "true"),
                 run("--restart", "on-failure:1", "false"))
@@ -101,7 +103,8 @@ import Testing
             #expect(Set(samples.keys) == atStart)
             #expect(samples["magpie_disk_sync_seconds_sum", default: 0] > 0)
 
-            // A daemon that adopts a task counts only its end.
+            // A restarted daemon that adopts a running task records only the task's end in its
+            // metrics.
             let adopted = try await run(
                 "--constraint", "first=yes", "--on-partition", "wait", "sleep", "600")
             try await eventually("it runs") {

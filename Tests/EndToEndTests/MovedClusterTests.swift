@@ -36,7 +36,7 @@ struct MovedClusterTests {
                 return Set(alive.map(\.address)) == Set(moved.map(\.address))
             }
         }
-        // No task starts without a majority of the lock.
+        // A task can start only with a lock quorum, so this shows that the quorum is back.
         for node in moved { #expect(try await node.client("run", "echo", "hi").output == "hi\n") }
         // A member starts even when its seeds are unusable.
         await moved[2].stop()

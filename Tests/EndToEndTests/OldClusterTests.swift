@@ -6,7 +6,8 @@ import NodeIO
 import TestSupport
 import Testing
 
-/// Real daemons with a long history: member lists that span many frames, and many rows.
+/// Real daemons in a cluster with a long history, whose member lists need many frames and many
+/// database rows.
 @Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct OldClusterTests {
     private let visitorCount = 10_000

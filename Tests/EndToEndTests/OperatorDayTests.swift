@@ -33,7 +33,8 @@ import Testing
                     var day = Day(cluster, spare: spare, load: load, dashboard: dashboard)
                     try await load.start()
                     try await day.play(check)
-                    // The dashboard's node is last, so the long task ends up on another one.
+                    // Service the dashboard's node (the first) last, so that its drain leaves the
+                    // long task on another node.
                     for node in cluster.nodes.reversed() {
                         await load.enter(through: cluster.nodes[node.name == "node1" ? 1 : 0])
                         try await day.play(service.replacing("node2", with: node.name))
@@ -52,7 +53,7 @@ import Testing
     }
 }
 
-/// An operator who types a page's commands, and knows what has really been done to each node.
+/// Plays an operator who types the manual's commands, and tracks each node's real state.
 private struct Day {
     private let cluster: TestCluster
     private let spare: TestNode
@@ -81,10 +82,14 @@ private struct Day {
         }
     }
 
-    /// Kills only the daemon, which is the hard case: its containers go on until the guard ends them.
+    /// Kills the daemon of the long task's node, and returns the node's name.
+    ///
+    /// Killing only the daemon is the hard case, since its containers run on until the guard ends
+    /// them.
     mutating func loseNodeOfLongTask() async throws -> String {
         let holder = try await load.nodeOfLongTask()
-        // Never kill the dashboard's node. The task moves there only after a lost lease.
+        // Never kill the dashboard's node. The long task is there only if another node lost its
+        // lease, and then the second node is killed instead.
         let name = holder == cluster.nodes[0].name ? cluster.nodes[1].name : holder
         try await node(name).kill()
         states[name] = "dead"
@@ -145,11 +150,12 @@ private struct Day {
 
     // MARK: Checks
 
-    /// Waits until `client health` and the dashboard match both the page and the real state.
+    /// Waits until `client health` and the dashboard match both the manual's output and the nodes'
+    /// real state.
     private func checkHealth(_ step: ConsoleStep) async throws {
         let running = states.filter { $0.value != "dead" }.keys.sorted()
         let mark = load.mark
-        // The node that took the command, and one that knows of it only by gossip.
+        // Ask the node that received the command, and one that learns of it only by gossip.
         for node in [await load.entry, try node(running[running.count - 2])] {
             try await settle("the health on \(node.name) is \(step.output)") {
                 let result = try await node.client("health")
@@ -173,7 +179,8 @@ private struct Day {
         guard states[cluster.nodes[0].name] != "dead" else { return reading.isStale }
         let members = reading.nodes.filter { $0.value != "evicted" }
         let sentences = health.map { $0.replacing(/^(\w+:|\ +->)\ /, with: "") }
-        // The page capitalizes sentences, and sets commands as code instead of in quotes.
+        // Normalize the text: the dashboard capitalizes sentences, and shows commands as code
+        // instead of in quotes.
         func plain(_ text: String) -> String { text.lowercased().replacing("'", with: "") }
         return !reading.isStale && reading.isHealthy == !hasLostNode
             && members.mapValues { String($0.prefix(while: \.isLetter)) } == states

@@ -63,7 +63,8 @@ struct OrdinaryProgramTests {
                     .trimmingCharacters(in: .newlines)
             }
             let busy = try await submit("sh", "-c", "while :; do :; done")
-            // More tasks still fit until the busy loop's CPU use has been measured.
+            // Until the node has measured the busy loop's CPU use, new tasks still start, so keep
+            // submitting until one has to wait.
             var waiting = ""
             try await eventually("a task waits because of measured use") {
                 let tasks = try await cluster.tasks(seenBy: node)

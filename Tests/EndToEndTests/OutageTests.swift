@@ -83,7 +83,8 @@ struct OutageTests {
         }
     }
 
-    /// The program exits as soon as it is thawed, while the client's node still reads a log copy.
+    /// Scenario: the program exits as soon as it is thawed, while the client's node is still
+    /// reading from its own copy of the log.
     @Test func `an attached client gets the output that follows an outage`() async throws {
         try await onThreeNodes { cluster, network in
             let script = "echo first; until [ -e /shared/go ]; do sleep 0.05; done; echo last"

@@ -6,7 +6,8 @@ import Testing
 
 /// `--network outbound`, on a node in a network namespace that has its own DNS and web server.
 ///
-/// Nothing leaves that namespace. The rule for link-local addresses is read from the routing table.
+/// No traffic leaves that namespace. The blocking of link-local addresses is checked by reading the
+/// routing table.
 @Suite(
     .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .needsContainers,
@@ -37,7 +38,8 @@ struct OutboundNetworkTests {
             let own = try await Program.run(
                 entrance[0], entrance.dropFirst() + Self.fetch + [local])
             #expect(own.output == "hello\n", "the server listens on the node's loopback too")
-            // The gateway and the name server are the addresses that slirp4netns can map to loopback.
+            // The task must not reach the node's loopback, either directly or through the gateway
+            // or name server address, which slirp4netns can map to it.
             for host in ["127.0.0.1", "198.51.100.2", "198.51.100.3"] {
                 let reply = try await node.client(
                     ["run", "--network", "outbound"] + Self.fetch + ["http://\(host):8080/hello"])
@@ -138,7 +140,9 @@ struct OutboundNetworkTests {
 
     // MARK: Helpers
 
-    /// Runs a node and the servers; `body` also gets the command prefix for the node's namespaces.
+    /// Runs `body` with a node, a DNS server and a web server.
+    ///
+    /// `body` also gets the command prefix that enters the node's namespaces.
     private func run(
         options: [String], placingSettings placing: String = #"mount --bind "$0" /etc/resolv.conf"#,
         _ body: @escaping @Sendable (TestCluster, [String]) async throws -> Void
@@ -156,7 +160,7 @@ struct OutboundNetworkTests {
         let entrance =
             network.entrance(to: 0) + [
                 "/usr/bin/unshare", "--mount", "/bin/sh", "-c",
-                // Mounts are shared, as under systemd.
+                // Use shared mount propagation, as systemd does.
                 placing + #" && mount --make-rshared / && exec "$@""#,
                 "\(folder.path)/resolver",
             ]

@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-/// No output is silently lost between arrays, their retries and their dependents.
+/// No output file is silently lost on the way from an array to its retries and its dependent tasks.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct OutputTests {
     @Test func `outputs are kept through retries and clashes, or their loss is reported`()
@@ -12,9 +12,11 @@ struct OutputTests {
         }
     }
 
-    /// `sweep OPTIONS…` submits five members, of which 3 fails once and 4 twice.
+    /// Defines `sweep OPTIONS…`, which submits an array of five members; member 3 fails once, and
+    /// member 4 twice.
     ///
-    /// A member that fails leaves its file half-written. `gather ID` prints what a dependent finds.
+    /// A member that fails leaves its file half-written. `gather ID` prints the files that a
+    /// dependent task receives.
     private static let sweep = #"""
         runs=$(dirname "$OWN")/shared/$(basename "$OWN"); mkdir -m 777 "$runs"
         sweep() {

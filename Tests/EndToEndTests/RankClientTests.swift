@@ -16,7 +16,8 @@ struct RankClientTests {
         try await TestCluster.run(of: 3, options: options, ownOptions: [0: ["--api", api]]) {
             cluster in
             let observer = shell("observer", in: cluster)
-            // Disable tracing: a write to the exited shell's pipe would kill the client.
+            // Turn off shell tracing: the background client outlives this shell, and a trace
+            // written to the closed pipe would kill it.
             try await observer.run("set +x; client events -o json >events 2>&1 & echo $! >pid")
             for (number, scenario) in RankScenarios.all.enumerated() {
                 var shell = shell("user\(number)", in: cluster)

@@ -1,4 +1,6 @@
-/// Scenarios for tasks on three nodes; `api PATH` reads from the API, which also listens at `API`.
+/// Scenarios for tasks that span three nodes.
+///
+/// In the scripts, `api PATH` reads from the API, and `$API` is the API's TCP address.
 enum RankScenarios {
     static let all = [
         FileScenario(

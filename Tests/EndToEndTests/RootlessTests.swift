@@ -96,7 +96,8 @@ struct RootlessTests {
                 #expect(owner.output == "word\n", "\(owner.errors)")
                 let other = try await node.client(["run", "--user", "35"] + read)
                 #expect(other.code != 0)
-                // Without subordinate IDs the user cannot even remove the unpacked image.
+                // Remove the user's subordinate IDs. The user then cannot even delete the image
+                // that was unpacked with them.
                 await node.stop()
                 try Data().write(to: user.subordinates)
                 try await node.start(["start"])
@@ -114,7 +115,8 @@ struct RootlessTests {
             try await waitUntilRunning(id, cluster)
             await node.kill()
             try await node.start(["start"])
-            // The exec enters the namespaces in which the task was first started.
+            // The restarted daemon's exec must enter the namespaces in which the previous daemon
+            // started the task.
             let beside = try await node.client("exec", id, "sh", "-c", "echo beside; exit 4")
             #expect(beside.code == 4 && beside.output == "beside\n", "\(beside.errors)")
             let used = try await node.client("stats", id, "-o", "json")
@@ -141,7 +143,8 @@ struct RootlessTests {
                 try await submit(["--user", "nobody", "sleep", nap], to: node),
             ]
             for id in ids { try await waitUntilRunning(id, cluster) }
-            // A running shell may not have started its program yet.
+            // A task counts as running once its shell starts, so also wait for both `sleep`
+            // processes.
             try await eventually("both nap") { processes(of: nap).count >= 2 }
             switch blow {
             case .killed: await node.kill()

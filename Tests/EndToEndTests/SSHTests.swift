@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The client reaches real daemons through real ssh, and outlives its node.
+/// The client reaches real daemons through real ssh, and survives the loss of its node.
 @Suite(
     .sharesCore, .timeLimit(.minutes(30)),
     .skipped(for: TestSSH.obstacle))
@@ -78,13 +78,15 @@ struct SSHTests {
                 try await eventually(prompt) { terminal.screen.contains(prompt) }
                 try terminal.type(answer)
             }
-            // The password was typed only once, so this cannot have come through a second ssh.
+            // The exit code must have come through the original ssh session, since a second one
+            // would have asked for the password again.
             #expect(try await terminal.line(from: "code") == "code 7")
             #expect(terminal.screen.contains("caught") && !terminal.screen.contains("Welcome"))
         }
     }
 
-    /// Checks that an unattended login sends no password, nor retries a jump host for each node.
+    /// Checks that a non-interactive login sends no password, and does not retry the jump host once
+    /// per node.
     private func checkUnattendedLogins(_ lab: TestSSH) async throws {
         for command in [
             "client -N ssh://one-far,ssh://two-far list", "client -N ssh://one-piped list",
@@ -153,7 +155,11 @@ struct SSHTests {
         }
     }
 
-    /// A script that loses its node; the second node is unreachable until all commands have begun.
+    /// A script that starts several client commands, and then kills the node that they are
+    /// connected to.
+    ///
+    /// The fallback node is unreachable until all commands have started, so that none connects to
+    /// it first.
     private static func losingNode(_ daemon: pid_t) -> String {
         #"""
         export MAGPIE_NODE=ssh://two,ssh://one

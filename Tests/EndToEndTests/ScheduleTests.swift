@@ -62,7 +62,8 @@ struct ScheduleTests {
         }
     }
 
-    /// Writes a time zone that has just gone back an hour, and whose next minute starts in 5 s.
+    /// Writes a time zone file whose clocks have just gone back an hour, and whose next minute
+    /// starts in 5 s.
     private func writeRepeatingZone(to file: URL) throws {
         let now = Int(Date().timeIntervalSince1970)
         let offset = 60 - (now + 5) % 60
@@ -79,16 +80,20 @@ struct ScheduleTests {
         try Data(block(timeSize: 4) + block(timeSize: 8) + "\n\n".utf8).write(to: file)
     }
 
-    /// Writes a time zone with an offset of some seconds, so that the test need not wait a minute.
+    /// Writes a time zone file whose next minute starts in `seconds`, so that the test need not
+    /// wait a full minute.
     private func writeZone(to file: URL, minuteStartsIn seconds: Int) throws {
         let offset = (Int(Date().timeIntervalSince1970) + seconds) % 60
-        // A header, and a block with one type and no transition.
+        // A TZif header, and a data block with one local time type and no transitions.
         var block = Array("TZif2".utf8) + [UInt8](repeating: 0, count: 45)
         block[39] = 1
         try Data(block + block + "\nSOON0:00:\(offset)\n".utf8).write(to: file)
     }
 
-    /// With `--ack 1`, the node that is asked for `run-now` must fetch the script.
+    /// A script that adds schedules.
+    ///
+    /// `--ack 1` stores `job.sh` on only one node, so the node that later gets `run-now` must fetch
+    /// it.
     private static let adding = #"""
         printf '#!/bin/sh\necho "$* $SECRET"\n' >job.sh
         chmod +x job.sh
@@ -129,7 +134,8 @@ struct ScheduleTests {
 }
 
 extension String {
-    /// Adds `shows COMMAND [NAME] PATTERN`, which searches a command's output, to a script.
+    /// This script with the helper `shows COMMAND [NAME] PATTERN`, which searches a command's
+    /// output.
     fileprivate var withShows: String {
         #"shows() { client schedule $1 ${3:+$2} | grep -e "${3:-$2}"; }"# + "\n" + self
     }

@@ -4,7 +4,8 @@ import Testing
 
 /// The functions in `Scripts/lib` that building and testing depend on.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ScriptTests {
-    /// The header prefixes a symbol as BoringSSL's does, and only the source file declares it.
+    /// Like BoringSSL's header, the test's header adds a prefix to a symbol that only the source
+    /// file declares.
     @Test func `the headers of BoringSSL are precompiled once, and keep their prefix`() async throws
     {
         let result = try await run(
@@ -77,7 +78,7 @@ import Testing
     }
 
     @Test func `a build shows its progress, and keeps the compiler's messages`() async throws {
-        // Each line takes 15 seconds of the shell's clock, and makes an object file.
+        // Each output line advances the shell's clock by 15 seconds, and creates an object file.
         let result = try await run(
             """
             printf '  "C.%s-linux.exe":\\n tool\\n inputs: [%s]\\n' other '"/z.c.o"' \\

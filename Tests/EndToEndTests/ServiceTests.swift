@@ -2,7 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The unit's command with `/etc/default/magpie`, in a mount namespace that has its own `/var/lib`.
+/// Runs the systemd unit's command with `/etc/default/magpie`, in a mount namespace that has its
+/// own `/var/lib`.
 @Suite(.sharesCore, .timeLimit(.minutes(30)), .needsContainers)
 struct ServiceTests {
     /// Defines `service`, which starts the unit's command as systemd would, and `stop`.

@@ -2,7 +2,10 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// `isOn` reads one constant: `MutationFlag` defines it weakly as false, and `Mutations` as true.
+/// Checks that mutations (deliberate bugs) cannot be switched on in the shipped daemon.
+///
+/// `isOn` reads one constant, which `MutationFlag` defines weakly as false. Linking `Mutations`
+/// overrides it with true.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ShippedBuildTests {
     @Test(arguments: [("daemon", "00"), ("simulate", "01")])
     func `only the simulator is linked with mutation switches`(program: String, byte: String)

@@ -3,7 +3,9 @@ import Glibc
 import TestSupport
 import Testing
 
-/// Tasks use the cluster, and jobs run steps; the command lines are in `Tests/Scenarios/Slurm/checks`.
+/// Tasks that run the client themselves, and Slurm jobs that run steps.
+///
+/// The command lines are in `Tests/Scenarios/Slurm/checks`.
 @Suite(
     .sharesCore, .timeLimit(.minutes(30)),
     .skipped(for: TestUser.obstacle))

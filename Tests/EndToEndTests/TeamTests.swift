@@ -148,7 +148,8 @@ struct TeamTests {
         for flag in ["--user root", "--cap-add CHOWN", "--userns"] {
             try await bob.expectRefusal("\(run) \(flag) true", "remove \(flag.prefix(6))")
         }
-        // The daemon and the runtime are root, but must not let the task bypass directory modes.
+        // The daemon and the runtime run as root, but must not give bob's task access to a
+        // directory that bob may not enter.
         for flag in [
             "-v \(shared)/alice/open:/a", "--workdir /data/alice/open", "--rootfs \(shared)/alice",
             "-v \(shared)/tree:/data/alice/new",
@@ -183,6 +184,8 @@ struct TeamTests {
         try await bob.output("client nodes -N unix:\(alice.socket)")
     }
 
+    /// Checks that a freed slot goes to bob, although alice has queued many tasks before him.
+    ///
     /// Each node has two slots, and each of alice's tasks holds one until the test cancels it.
     private func checkFairShare(_ alice: Member, _ bob: Member, _ cluster: TestCluster) async throws
     {

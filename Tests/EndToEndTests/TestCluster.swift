@@ -124,7 +124,8 @@ enum LoopbackAddresses {
     }
 }
 
-/// Finds processes and mounts that a test left behind, by the test's folder name.
+/// Finds processes and mounts that a test left behind, by searching for the name of the test's
+/// folder.
 enum Leftovers {
     /// Lists the leftovers of `folder`; `names` are the nodes' cgroup names.
     static func find(mentioning folder: String, groups names: Set<String>) -> [String] {

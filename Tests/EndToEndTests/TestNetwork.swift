@@ -7,7 +7,7 @@ import TestSupport
 struct TestNetwork: Sendable {
     private let prefix: String
     private let count: Int
-    /// A folder that is empty for the nodes, as if it were on another machine.
+    /// A folder that appears empty to the nodes, as if its contents were on another machine.
     private let hidden: URL?
 
     /// Makes the namespaces and connects them.
@@ -48,7 +48,7 @@ struct TestNetwork: Sendable {
         try await ip("-n", hub, "link", "set", port(index), "up")
     }
 
-    /// Adds a second network to a node, with its default route and no other nodes.
+    /// Connects a node to a second network, which carries its default route and has no other nodes.
     func addUplink(to index: Int) async throws {
         let space = space(of: index)
         let port = "up\(index + 1)"

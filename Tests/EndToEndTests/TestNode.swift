@@ -18,10 +18,11 @@ actor TestNode {
     private var variables: [String] = []
     private var process: (id: pid_t, run: Task<Int32, any Error>)?
 
-    /// Gives a daemon a session of its own, as systemd does; it still ends with the tests.
+    /// A command prefix that starts a daemon in its own Unix session, as systemd does, and ends it
+    /// with the test process.
     ///
-    /// The kernel shares the CPU among sessions and cgroups. In the tests' session, all daemons together
-    /// would get no more than one container's monitor.
+    /// The kernel divides CPU time among sessions and cgroups. If the daemons shared the tests'
+    /// session, all of them together would get no more CPU than a single container's monitor.
     private static let session = ["/usr/bin/setpriv", "--pdeathsig", "TERM", "/usr/bin/setsid"]
 
     init(
@@ -51,7 +52,7 @@ actor TestNode {
             wrappers + [Program.path("daemon").string] + command + [
                 "--name", name, "--data-dir", dataDirectory.path, "--bind", address, "--cpus", "2",
                 "--memory", "2G",
-                // A closed port: no test may reach for a public registry.
+                // Use a closed port as the default registry, so that no test contacts a public one.
                 "--default-registry", "127.0.0.1:1",
             ] + options
         let (ready, announce) = AsyncThrowingStream<pid_t, any Error>.makeStream()
@@ -123,14 +124,16 @@ actor TestNode {
     private func end(with signal: Int32) async -> Int32? {
         guard let process else { return nil }
         Glibc.kill(process.id, signal)
-        // A daemon that a failed test left stopped needs SIGCONT to handle the signal.
+        // A failed test may have left the daemon under SIGSTOP, where it cannot handle the signal
+        // until it gets SIGCONT.
         Glibc.kill(process.id, SIGCONT)
         let code = await TestNode.exitCode(of: process.run)
         self.process = nil
         return code
     }
 
-    /// Waits for a daemon to exit; it is killed when the test is canceled, as by its time limit.
+    /// Waits for a daemon to exit, and kills it if the test is canceled, for example by its time
+    /// limit.
     private static func exitCode(of run: Task<Int32, any Error>) async -> Int32? {
         await withTaskCancellationHandler {
             try? await run.value

@@ -1,7 +1,7 @@
 import Foundation
 import TestSupport
 
-/// Debian's registry on loopback, with plain HTTP and the user `magpie:secret`.
+/// Debian's container registry on loopback, with plain HTTP and the login `magpie:secret`.
 struct TestRegistry {
     let host: String
 

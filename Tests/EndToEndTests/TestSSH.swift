@@ -3,13 +3,14 @@ import Glibc
 import TestSupport
 import Testing
 
-/// Two nodes behind real `sshd`s on loopback, and a laptop that knows them as `one` and `two`.
+/// Two nodes behind real `sshd`s on loopback, and a simulated laptop that knows them as `one` and
+/// `two`.
 ///
-/// The servers allow one session and no forwarding. Their user `alice` (tcsh, a login script that
-/// prints) exists only in their mount namespaces. `bare` is a user without Magpie.
+/// The servers allow one session and no forwarding. Their user `alice` exists only in their mount
+/// namespaces; she uses tcsh, and her login script prints text. `bare` is a user without Magpie.
 ///
-/// `one-far` and `two-far` are behind the jump host `gate`, which needs a password. So is
-/// `one-piped`, through a silent `ProxyCommand`. Each server logs to `$LAB/NAME.log`.
+/// `one-far` and `two-far` are behind the jump host `gate`, which needs a password. `one-piped`
+/// goes through `gate` too, by a silent `ProxyCommand`. Each server logs to `$LAB/NAME.log`.
 struct TestSSH: Sendable {
     let cluster: TestCluster
     let password = UUID().uuidString
@@ -130,7 +131,7 @@ struct TestSSH: Sendable {
             """#)
     }
 
-    /// Ends the servers; every ssh must end by itself.
+    /// Stops the servers, and expects every ssh process to exit without being killed.
     private func stop() async throws {
         try await output(#"kill $(cat "$LAB"/*.pid)"#)
         try await awaitEndOfSSH(withServers: true)

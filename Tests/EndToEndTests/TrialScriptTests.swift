@@ -80,10 +80,10 @@ import Testing
         #expect(result.output == expected, "\(result)")
     }
 
-    /// Runs commands in the copy.
+    /// Runs shell commands in the copy of the scripts.
     ///
-    /// `add NAME COMMANDS` makes a trial, and `table` prints the table
-    /// in the file `output` without its times and logs.
+    /// `add NAME COMMANDS` creates a fake trial. `table` prints the results table from the file
+    /// `output`, without times and logs.
     private func run(_ commands: String) async throws -> ProgramResult {
         let start = #"""
             set -euo pipefail

@@ -5,9 +5,11 @@ import Testing
 /// `run`, `status` and `why` agree on why a task waits.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct WaitReasonTests {
-    /// Runs a task with the given options, and expects all of `words` from each of the three commands.
+    /// A scenario that runs a task with these options, and expects `run`, `status` and `why` each
+    /// to print all of `words`.
     ///
-    /// The client must still be waiting then. It may exit later, if a longer script lets the task start.
+    /// `run` must still be waiting at the end. It may exit later, if the caller extends the script
+    /// so that the task starts.
     private static func agree(_ name: String, _ options: String, on words: String...)
         -> FileScenario
     {

@@ -38,7 +38,7 @@ import Testing
         for index in 0..<3 { #expect(try shown(at: index)?.outputs.files == files) }
     }
 
-    /// The node that closes the array member may not have received its attempt yet.
+    /// Scenario: the node that closes the array member has not yet received the member's attempt.
     @Test func `a member that is canceled alone keeps the files of its last attempt`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var spec = FileCluster.array(1, on: 0)

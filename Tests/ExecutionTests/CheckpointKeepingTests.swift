@@ -121,7 +121,7 @@ extension CheckpointRegister: Lattice {}
         for number in 1...4 as ClosedRange<UInt8> {
             var large = tree(number)
             large.sizeBytes = 1 << 30
-            // A long run is followed by the shortest backoff.
+            // Let the attempt run for a while, so that its restart gets the shortest backoff.
             cluster.run(for: .seconds(10))
             try cluster.exit(attempt, code: 1, .stored(large))
             cluster.run(for: .milliseconds(100))
@@ -137,7 +137,8 @@ extension CheckpointRegister: Lattice {}
         let cluster = try FileCluster(2)
         var spec = FileCluster.checkpointing(on: 1)
         spec.restart = .onFailure(restartsMax: 2)
-        // The inherited checkpoint's fencing token means nothing in the new task.
+        // Give the inherited checkpoint a huge fencing token. It comes from another task, so it
+        // must not outrank this task's own checkpoints.
         spec.checkpoint?.start = Self.checkpoint(1, attempt: 1_000_000)
         cluster.put(tree(1), on: 0)
         let first = try cluster.launch(spec, as: task)

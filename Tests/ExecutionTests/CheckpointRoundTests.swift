@@ -99,7 +99,8 @@ import Testing
         _ = cluster.reply(0, .drain(node, .start(deadline: .zero)))
         cluster.pass(5) { cluster.wasStopped(ranks[1]) }
         try exit(ranks[1], in: cluster, leaving: 2)
-        // The part's only copy is sent to the node that needs it.
+        // The drained rank's checkpoint part is copied to rank 0's node, which needs it for the
+        // merge.
         #expect(Set(cluster.holders(of: tree(2))) == Set(ranks.map(\.node)))
         #expect(cluster.wasStopped(ranks[0]))
         cluster.tell(ranks[0].node, .container(ranks[0].id, .exited(ExitStatus(code: 0))))

@@ -86,7 +86,8 @@ import Testing
         #expect(try cluster.status(task, at: other).checkpointWarning == nil)
     }
 
-    /// With a warning, clients take each rank's stale folder in place of the merged one.
+    /// A needless warning would make clients download each rank's stale folder instead of the
+    /// merged checkpoint.
     @Test(arguments: [true, false])
     func `a complete task has a warning only if its final checkpoint failed`(fails: Bool) throws {
         let (cluster, attempt, other) = try running()
@@ -114,7 +115,8 @@ import Testing
     @Test func `a lost node's row is overwritten, and its checkpoint and start stay`() throws {
         let (cluster, attempt, _) = try running()
         try cluster.save(1, 2, in: attempt)
-        // With no node to take the task, the leader marks the attempt as lost.
+        // Drain the other nodes, so that none takes the task and the leader marks the attempt as
+        // lost.
         let others = (0..<3).filter { $0 != attempt.node }
         for other in others { cluster.drain(other, via: other) }
         cluster.stop(attempt.node)
@@ -172,7 +174,7 @@ import Testing
         let (cluster, attempt, _) = try running(mutation: mutation) {
             $0.restart = .onFailure(restartsMax: 1)
         }
-        // The peers learn that the attempt ended, but get neither record of its checkpoint.
+        // The peers learn that the attempt ended, but miss all table updates about its checkpoint.
         var row = try #require(try cluster.node(attempt.node) { $0.table.attempt(attempt.id) })
         (row.phase, row.exit) = (.failed, ExitStatus(code: 1))
         cluster.loses = { sender, _, packet in sender == attempt.node && packet.hasPrefix("table") }
@@ -204,7 +206,8 @@ import Testing
             cluster.run(for: FileCluster.timing.inquiryWait + .seconds(1))
             #expect(cluster.state(1, at: other) == (isCanceled ? .canceled : .running))
             guard !isCanceled else { continue }
-            // The row of the silent member's attempt names its last checkpoint.
+            // The new attempt starts without a warning, since the old attempt's row already names
+            // its last checkpoint.
             #expect(try cluster.start(of: cluster.successor(of: attempt)).caveat == nil)
         }
     }

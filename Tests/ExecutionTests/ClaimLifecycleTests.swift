@@ -41,7 +41,8 @@ import Testing
         #expect(rig.node.task(ClaimLifecycleTests.task)?.isUnconfirmed == false)
     }
 
-    /// The disk is full when the program exits; then the daemon continues or restarts.
+    /// Scenario: the disk is full when the program exits, and the daemon then either continues or
+    /// restarts.
     @Test(arguments: [false, true])
     func `an exited container is kept until its result is on disk`(restarts: Bool) throws {
         var rig = try NodeRig()
@@ -106,7 +107,8 @@ import Testing
         }
     }
 
-    /// The holder reports the task's end and is lost; a client reads that, and then cancels.
+    /// Scenario: the holder reports that the task has ended and is then lost; a client sees the
+    /// end, and still cancels.
     @Test func `a reported end stands, though the task is canceled before the lock knows`() throws {
         var rig = try NodeRig()
         var spec = spec(.rerun)
@@ -118,7 +120,7 @@ import Testing
         row.exit = ExitStatus(code: 0)
         rig.hear(row, of: ClaimLifecycleTests.task)
         #expect(rig.node.task(ClaimLifecycleTests.task)?.isUnconfirmed == true)
-        // The second cancel finds the first one's request already recorded.
+        // Cancel twice, to also cover a cancel that finds the request already recorded.
         for _ in 1...2 {
             let cancel = rig.ask(.cancel(ClaimLifecycleTests.task))
             guard case .refused(let refusal)? = rig.replies[cancel] else {
@@ -179,7 +181,8 @@ import Testing
         }
     }
 
-    /// Any node that finds the task unclaimed closes it in the lock, which needs no room.
+    /// Any node that finds the canceled task unclaimed closes it in the lock, and needs no free
+    /// capacity for that.
     @Test func `a canceled task of a node that is gone ends while many others wait for room`()
         throws
     {
@@ -224,8 +227,8 @@ import Testing
         #expect(next == [tokens[2], nil, nil])
     }
 
-    /// The machine is suspended while the container is created, and the first event after it wakes
-    /// is `created`.
+    /// Scenario: the machine is suspended while the container is being created, and the first event
+    /// after it wakes is `created`.
     @Test(arguments: [PartitionPolicy.rerun, .wait])
     func `a container created after the lease ended is not started, and its task reruns`(
         onPartition: PartitionPolicy
@@ -259,8 +262,8 @@ import Testing
         #expect(rig.wasTold(id, .start))
     }
 
-    /// Found with `simulate run --faults all --seed 122`: the session outlived the daemon, and the
-    /// lock granted it the same token for another run.
+    /// Found with `simulate run --faults all --seed 122`: the lock session survived a daemon
+    /// restart, so the lock granted the same fencing token for a second run.
     @Test func `a claim that the disk lost is not run again under the same token`() throws {
         // This policy leaves some time between submission and claim.
         var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
@@ -279,7 +282,7 @@ import Testing
         try rig.restart(finding: [AdoptedContainer(id: id, state: .started)])
         #expect(rig.wasTold(id, .kill))
         rig.run(for: .seconds(3))
-        // The task's old container is still being killed.
+        // No new container is created while the task's old one is still being killed.
         #expect(rig.creates(of: ClaimLifecycleTests.task).isEmpty)
         rig.step(.container(id, .exited(ExitStatus(code: 137))))
         for _ in 0..<600 where rig.creates(of: ClaimLifecycleTests.task).isEmpty {
@@ -289,7 +292,8 @@ import Testing
         #expect(again.token > id.token)
     }
 
-    /// A leaving node reports the release in the table at once, and to the lock a moment later.
+    /// A leaving node reports a release in the task table at once but to the lock a moment later,
+    /// so another node's claim can come too early.
     @Test func `a released task is soon claimed by a node that asked too early`() throws {
         // This policy leaves some time between submission and claim.
         var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
@@ -402,7 +406,8 @@ import Testing
         rig.run(for: .seconds(10))
         #expect(hasLeft(rig, by: request))
         #expect(rig.creates(of: ClaimLifecycleTests.task).isEmpty)
-        // The task was claimed, and has been released.
+        // The lock still has an entry for the task, which shows that it was claimed and then
+        // released.
         #expect(rig.node.lock.endedBirths.count == 1)
     }
 
@@ -421,8 +426,8 @@ import Testing
         #expect(hasLeft(rig, by: request))
     }
 
-    /// Found with `simulate run --seed 110984`: the kill hung until the old lease had ended, and
-    /// the guard had been armed for the new lease.
+    /// Found with `simulate run --seed 110984`: a kill hung past the end of the old lease, and the
+    /// guard did not step in because it already had the new lease's deadline.
     @Test func `the guard gets no later deadline while a forfeited container is alive`()
         throws
     {
@@ -432,7 +437,8 @@ import Testing
         rig.step(.container(id, .created))
         rig.step(.container(id, .started))
         let granted = try #require(rig.guardDeadline)
-        // The lock has reassigned the claim, as after a duplicate node's session; the kill hangs.
+        // The new session does not keep the claim, as happens after a duplicate of the node has
+        // opened a session. The node kills the container, but the kill hangs.
         let next = SessionID(77)
         rig.lockSays(.sessionOpened(next, kept: [], leaseUntil: granted + .seconds(1)))
         #expect(rig.wasTold(id, .kill))

@@ -111,7 +111,7 @@ import Testing
         let made = rig.submit(TaskSpec(command: ["train"]), id: Self.task(1))
         rig.step(.container(try #require(made), .declined("the hook has no driver")))
         #expect(rig.node.startFailure(of: Self.task(1)) == "the hook has no driver")
-        // Other users can see the wait reason, so it omits the detail.
+        // Other users can see the wait reason, so it must omit the details of the error.
         let wait = rig.node.waits(at: rig.now).wait(of: Self.task(1))
         #expect(wait?.kind == .backoff && wait?.reason.contains("driver") == false)
     }

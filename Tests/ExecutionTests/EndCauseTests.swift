@@ -17,7 +17,8 @@ import Testing
 @Suite struct EndCauseTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 11))
 
-    /// A task that survives the lease's end, so that only the noted cause explains its exit.
+    /// A task that keeps running when the lease ends, so that only the recorded end cause can
+    /// explain its exit.
     private func spec(_ restart: RestartPolicy = .onNodeLoss) -> TaskSpec {
         var spec = TaskSpec(command: ["true"])
         spec.restart = restart
@@ -87,7 +88,7 @@ import Testing
         if row.cause == .timedOut { spec.timeout = .seconds(2) }
         let id = try start(spec, in: &rig)
         provoke(row.cause, in: &rig)
-        // The cause is noted before the signal is sent.
+        // The end cause is recorded before the signal is sent.
         #expect(rig.commands.suffix(2).first?.command == .noteEnd(row.cause))
         try rig.restart(finding: [rig.found(id, .exited(ExitStatus(code: row.exit)))])
         guard let state = row.state else { return expectAnotherAttempt(&rig) }
@@ -111,7 +112,7 @@ import Testing
         expectAnotherAttempt(&rig)
     }
 
-    /// The lease ended, or the daemon died, while the container was being created.
+    /// Scenario: the lease ends, or the daemon dies, while the container is being created.
     @Test(arguments: [false, true])
     func `a container killed before its start is not a failure`(isAdopted: Bool) throws {
         var rig = try NodeRig()
@@ -140,7 +141,8 @@ import Testing
         expectAnotherAttempt(&rig)
     }
 
-    /// The node's disk had lost the attempt, but its peers still had it.
+    /// Scenario: the daemon kills the container because its disk lost the attempt, and later gets
+    /// the attempt back from its peers.
     @Test func `an unknown container that a daemon killed is not a failure`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))
@@ -157,7 +159,7 @@ import Testing
         expectAnotherAttempt(&rig)
     }
 
-    /// The request for the session was under way when the lease ended.
+    /// Scenario: the node's request for a session was still in flight when its lease ended.
     @Test func `a node claims again after a new session has kept a forfeited claim`() throws {
         var rig = try NodeRig()
         let made = rig.submit(TaskSpec(command: ["work"]), id: EndCauseTests.task)

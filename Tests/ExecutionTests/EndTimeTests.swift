@@ -28,9 +28,9 @@ import Testing
     }
 
     struct Found: Sendable, CustomTestStringConvertible {
-        /// The exit time that the adopted container records, relative to its start.
+        /// The exit time that the adopted container has recorded, relative to the program's start.
         var noted: Duration?
-        /// The end time that the task's status shows, relative to its start.
+        /// The end time that the task's status shows, relative to the program's start.
         var shown: Duration
         var testDescription: String { "\(noted, default: "unknown")" }
     }
@@ -55,7 +55,7 @@ import Testing
         #expect(ended == started + row.shown)
     }
 
-    /// The node wakes long after its lease ended, by when the guard had killed everything.
+    /// Scenario: the node wakes long after its lease ended and the guard killed all its containers.
     @Test(arguments: [nil, .seconds(1)] as [Duration?])
     func `a frozen node's attempt ends with the lease at the latest`(noted: Duration?) throws {
         var rig = try NodeRig()
@@ -70,7 +70,8 @@ import Testing
         #expect(abs((ended - started - (noted ?? lease - begin)).seconds) < 0.002)
     }
 
-    /// The task is canceled, and the clock is set back by a minute before it exits.
+    /// Scenario: the task is canceled, and the clock is set back by a minute before the program
+    /// exits.
     @Test func `setting the clock back does not turn a cancel into a success`() throws {
         var rig = try NodeRig()
         let (id, started) = try start(.wait, in: &rig)
@@ -85,7 +86,8 @@ import Testing
         #expect(rig.node.task(EndTimeTests.task)?.state == .canceled)
     }
 
-    /// Another node may have run the task since.
+    /// Using the current time could be wrong, since another node may have run the task in the
+    /// meantime.
     @Test func `an attempt whose container has vanished has no end time`() throws {
         var rig = try NodeRig()
         _ = try start(.wait, in: &rig)

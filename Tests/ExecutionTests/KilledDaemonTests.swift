@@ -38,7 +38,7 @@ import Testing
         return id
     }
 
-    /// Otherwise a restarted daemon would treat the container as an orphan.
+    /// A restarted daemon would treat a running container without a stored attempt as an orphan.
     @Test(arguments: [false, true])
     func `a program starts only once its attempt is on disk`(isRefused: Bool) throws {
         // This policy leaves some time between submission and claim.
@@ -87,7 +87,8 @@ import Testing
         #expect(rig.creates(of: Self.task(1)).count == 1)
     }
 
-    /// The container and the session are gone, and no other node knows of the exit.
+    /// Scenario: after the restart, the container and the session are gone, and no other node knows
+    /// of the exit.
     @Test(arguments: [RestartPolicy.never, .onNodeLoss], [PartitionPolicy.rerun, .wait])
     func `a reported end stands, though it never reached the lock`(
         restart: RestartPolicy, onPartition: PartitionPolicy
@@ -105,7 +106,7 @@ import Testing
         #expect(rig.creates(of: Self.task(1)).isEmpty)
     }
 
-    /// The guard only uses SIGKILL, which gives exit code 137.
+    /// The guard kills only with SIGKILL (exit code 137), so any other code is the program's own.
     @Test(arguments: [(Int32(0), true), (3, true), (137, false)])
     func `a program's own exit counts, however late the daemon is back`(
         code: Int32, isOwnEnd: Bool
@@ -119,7 +120,8 @@ import Testing
         #expect(rig.node.task(Self.task(1))?.state.isTerminal == isOwnEnd)
     }
 
-    /// One task has exited, and is reported to the lock before the other task is adopted.
+    /// Scenario: one task has exited, and the daemon reports that to the lock before it adopts the
+    /// other task.
     @Test func `a lease that ends while a daemon starts loses no wait task`() throws {
         var rig = try NodeRig()
         let ended = try Self.start(1, Self.spec(.onNodeLoss, .wait), in: &rig)

@@ -11,7 +11,9 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A program's exit decides its result; output marks are recorded only if all members support them.
+/// A program's own exit decides its result, even if processes that it left behind time out.
+///
+/// Also checks that `AttemptOutputs.marks` is recorded only if all members support it.
 @Suite struct LeftoverTests {
     @Test(arguments: [true, false])
     func `a timeout that ends only the wait for leftovers fails nothing`(hadExited: Bool) throws {

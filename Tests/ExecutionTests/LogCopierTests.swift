@@ -185,7 +185,8 @@ import Testing
         var begin: UInt64 = 5
         var text: String = ""
         var isEnd = false
-        /// Whether the copy is good enough to serve while the log's node may still answer.
+        /// Whether the copy is complete enough to be served even while the node that has the log is
+        /// alive.
         let isWhole: Bool
     }
 

@@ -21,7 +21,8 @@ import Testing
         var allow: @Sendable (inout NodeConfiguration) -> Void = { _ in }
         /// Changes a node's configuration so that it cannot provide the option.
         var deny: @Sendable (inout NodeConfiguration) -> Void = { _ in }
-        /// Text that `why` must show where the option is not allowed; empty if it always is.
+        /// Text that `why` must show for a node that does not allow the option; empty if all nodes
+        /// allow it.
         var word = ""
         var testDescription: String { name }
     }
@@ -133,7 +134,8 @@ import Testing
         #expect(rig.wasTold(id, .kill))
     }
 
-    /// The program may run before its node gets `started`, since output takes another path.
+    /// The program may already be running and writing output before its node gets the `started`
+    /// event.
     @Test func `a task that is canceled as it starts also gets the stop signal`() throws {
         var rig = try NodeRig()
         let spec = TaskSpec(command: ["true"])
@@ -251,7 +253,8 @@ import Testing
         let patch = try #require(RowPatch(from: HeldRow(before), to: row, sender: before.node))
         #expect(try RowPatch(decoding: patch.encoded) == patch)
         #expect(patch.applied(to: before) == row)
-        // A newer version extends the usage field, and adds another field after it.
+        // Simulate a row from a newer version, which extends the usage field and adds another field
+        // after it.
         var blob = ByteReader(before.encoded)
         var newer = ByteWriter()
         newer.raw(try blob.blob(max: 1_000))

@@ -12,7 +12,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Parents' outputs as inputs, and the trees and logs of chunks whose rows are gone.
+/// Passing a parent task's outputs to its dependents, and reading the trees and logs of chunks
+/// whose rows were collected.
 @Suite struct ParentOutputTests {
     private let parent = FileCluster.task(1)
     private let child = FileCluster.task(2)
@@ -148,7 +149,8 @@ import Testing
         var spec = FileCluster.array(1, on: 0)
         spec.retention = .seconds(40)
         cluster.submit(1, spec)
-        // Node 2 gets the row with the outputs, and misses the close.
+        // Node 2 receives the chunk's row with its outputs, but is stopped before the chunk is
+        // closed.
         for index in 1...2 { cluster[index].stallsFetches = true }
         try cluster.finish(chunk(0), AttemptOutputs(files: files))
         cluster.run(for: .milliseconds(100))
@@ -198,7 +200,8 @@ import Testing
                 }
             }
         }
-        // The cluster's runner has no raw logs, so the third read shows that the holder was asked.
+        // Chunk 2's log is still on its node, but the fake runner has no logs to return. So "was
+        // removed" shows that the read was sent to that node.
         let expected = [
             "1 entries, end", "0 entries, end", "the output of chunk 2 of array A was removed",
             "task A has no chunk 4",

@@ -25,13 +25,15 @@ import Testing
         #expect(paused.allSatisfy(cluster.isFrozen) && cluster.wasKilled(bound))
         cluster.mend()
         cluster.pass(20)
-        // No thaw yet: a later guard deadline would keep the killed task alive if its kill hung.
+        // The paused tasks must stay frozen until the killed task has exited. Thawing needs a later
+        // guard deadline, which would let the killed task live on if its kill hung.
         #expect(cluster.isFrozen(paused[0]))
         cluster.tell(0, .container(bound.id, .exited(ExitStatus(code: 137))))
         cluster.pass(20) { !cluster.isFrozen(paused[0]) }
         for attempt in paused {
             #expect(!cluster.isFrozen(attempt) && !cluster.wasKilled(attempt))
-            // The first session after an outage arrives expired, and resumes nothing.
+            // Expect exactly one resume: the first session after an outage has already expired when
+            // it arrives, so only the next one resumes the task.
             let commands = cluster[attempt.node].commands
             #expect(commands.count { $0.id == attempt.id && $0.command == .resume } == 1)
             let attempts = try cluster.status(attempt.id.task, at: 1).attempts
@@ -88,7 +90,8 @@ import Testing
         #expect(cluster[attempt.node].guardDeadline > cluster.now)
     }
 
-    /// The thaw may still happen, and a later guard deadline would let it succeed.
+    /// The pending thaw could still be carried out, and a later guard deadline would then let the
+    /// dropped attempt run.
     @Test(arguments: [nil, NodeMutation.trustsThawingContainers])
     func `the guard gets no new deadline while a dropped attempt's thaw is unanswered`(
         mutation: NodeMutation?

@@ -114,7 +114,8 @@ import Testing
         #expect(status.reason.contains("run time"))
     }
 
-    /// The program exits with 0 on the stop signal; the disk is full, and the daemon restarts.
+    /// Scenario: the program exits with 0 on the stop signal while the disk is full, and then the
+    /// daemon restarts.
     @Test func `a timeout that never reached the disk is no success`() throws {
         var rig = try NodeRig()
         var wanted = spec(.never)
@@ -150,7 +151,8 @@ import Testing
         #expect(rig.wasTold(id, .stop(nil)))
     }
 
-    /// The program started when the clock was 30 hours behind or ahead; it was corrected since.
+    /// Scenario: the clock was 30 hours behind or ahead when the program started, and has been
+    /// corrected since.
     @Test(arguments: [-30, 30])
     func `changing the clock neither shortens nor extends a timeout`(hours: Int) throws {
         var rig = try NodeRig()
@@ -169,7 +171,7 @@ import Testing
         #expect(rig.wasTold(id, .stop(nil)))
     }
 
-    /// The daemon died after starting the program, but before writing the attempt's row.
+    /// Scenario: the daemon died after starting the program, but before writing the attempt's row.
     @Test func `a program whose start the daemon missed runs, and gets its full timeout`() throws {
         var rig = try NodeRig()
         var wanted = spec(.onNodeLoss)
@@ -211,7 +213,8 @@ import Testing
         #expect(backoffs == [1, 2, 4, 8, 16, 32, 60, 60, 60])
     }
 
-    /// Otherwise a node with an unwritable disk, say, would claim and fail task after task.
+    /// Without the backoff, a broken node (with an unwritable disk, say) would claim and fail one
+    /// task after another.
     @Test func `a node that failed to create a container backs off from claiming`() throws {
         var rig = try NodeRig()
         let ids = (1...4).map { TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | $0)) }
@@ -237,7 +240,8 @@ import Testing
         #expect(rig.creates(of: ids[3]).count == 1)
     }
 
-    /// The idle node would otherwise ask first again whenever it and the task end their backoff.
+    /// The idle node normally asks for a task first, so it could reclaim and fail the task after
+    /// every backoff.
     @Test(.slow, arguments: [RestartPolicy.onNodeLoss, .never])
     func `a task that fails on an idle node goes to a busy one`(restart: RestartPolicy) throws {
         var pair = try JoiningPair.working { index, configuration in
@@ -284,7 +288,8 @@ import Testing
         #expect(RestartBackoff.delay(before: record) == .zero)
     }
 
-    /// The record of a task that has ended seven times in a row, the last end not closed yet.
+    /// The record of a task whose program has exited seven times in a row; the lock has not yet
+    /// closed the last attempt.
     private func record(
         _ restart: RestartPolicy, started: Int64 = 10, ended: Int64 = 20
     ) throws -> TaskRecord {

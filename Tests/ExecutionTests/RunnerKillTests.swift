@@ -73,7 +73,7 @@ import Testing
         #expect(status.state == .failed && status.reason.contains("give way"))
     }
 
-    /// The node has 4 GiB; a larger use can have been measured on a larger node.
+    /// The node has 4 GiB; the 9 GiB case stands for a use that was measured on a larger node.
     @Test(arguments: [2 << 30, 9 << 30] as [UInt64])
     func `a displaced task runs again once there is room for its measured use`(bytes: UInt64) throws
     {
@@ -84,7 +84,8 @@ import Testing
         let named = try start(large, 2, on: &rig)
         kill(id, because: .displaced, using: bytes, on: &rig)
         rig.run(for: .seconds(10))
-        // Until room is kept for the displaced task, its wait blocks no task that fits.
+        // A small task still starts, because the node is not yet keeping room for the displaced
+        // task.
         let small = try start(uncapped(), 3, on: &rig)
         rig.run(for: .seconds(120))
         #expect(rig.node.task(Self.task(1))?.state == .queued)

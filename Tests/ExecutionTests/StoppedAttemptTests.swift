@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Which files are kept from an attempt that its node releases unfinished.
+/// Which files are kept when a node gives up an attempt before it has finished.
 @Suite(.timeLimit(.minutes(30))) struct StoppedAttemptTests {
     @Test(arguments: [true, false])
     func `a drained attempt keeps its files only if the next one resumes`(hasCheckpoints: Bool)

@@ -19,7 +19,7 @@ import Testing
     private let outputs = AttemptOutputs(files: FileCluster.tree(1), log: FileCluster.tree(2))
     private let exit = ContainerEvent.exited(ExitStatus(code: 3))
 
-    /// Three nodes and a task whose program has exited; the store has not answered.
+    /// Three nodes, and a task whose program has exited but whose outputs are still being stored.
     private func storing(
         mutation: NodeMutation? = nil
     ) throws -> (cluster: FileCluster, node: Int, id: ContainerID, other: Int) {

@@ -6,7 +6,10 @@ import TreeFixtures
 @testable import FileTrees
 
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct ArrayEntryTests {
-    /// Some entries are empty, and those near 2,000 make their page span several blobs.
+    /// The test entry for an array index.
+    ///
+    /// Some entries are empty, and those near index 2,000 are so long that their page spans several
+    /// blobs.
     private func entry(_ index: UInt32) -> [UInt8] {
         if index.isMultiple(of: 7) { return [] }
         let isLong = (2_000..<2_030).contains(index)

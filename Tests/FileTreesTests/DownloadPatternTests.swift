@@ -3,7 +3,7 @@ import Testing
 
 @testable import FileTrees
 
-/// Holds `DownloadGlobs` to the cases that the Python worker's matcher is tested against.
+/// Checks `DownloadGlobs` against the same cases as the Python worker's matcher.
 @Suite struct DownloadPatternTests {
     /// A pattern, and paths below `/work`; the path of a folder ends with a slash.
     private struct Row: Decodable {

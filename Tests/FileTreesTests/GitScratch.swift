@@ -48,7 +48,9 @@ struct GitScratch {
         return source
     }
 
-    /// The paths that are sent, sorted, with each byte as one character and a slash after a folder.
+    /// The sorted paths that `--here` uploads.
+    ///
+    /// Each byte of a path becomes one character, and a folder's path ends with a slash.
     func sent(_ folder: String, variables: [String: String] = [:]) throws -> [String] {
         try store.entries(TreePacker.pack([here(folder, variables: variables)], into: store)).map {
             String(String.UnicodeScalarView($0.path.bytes.map { Unicode.Scalar($0) }))

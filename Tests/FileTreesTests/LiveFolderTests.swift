@@ -4,7 +4,7 @@ import Testing
 
 @testable import FileTrees
 
-/// Uploads of a folder that other programs are changing, or that has links to outside.
+/// Uploads of a folder that other programs are changing, or that has symlinks that lead out of it.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct LiveFolderTests {
     private let scratch: Scratch
     private let store = TestStore()

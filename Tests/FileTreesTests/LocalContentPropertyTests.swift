@@ -5,7 +5,8 @@ import Testing
 
 @testable import FileTrees
 
-/// Over random folders, ignore rules, tasks and edits, no content that existed only locally is lost.
+/// Checks, with random folders, ignore rules, tasks and edits, that downloads never lose content
+/// that exists only locally.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct LocalContentPropertyTests {
     /// Writes random shell commands; every file that they write has unique content.
     private struct Author {
@@ -84,7 +85,8 @@ import Testing
                 #expect(lost.isEmpty, "seed \(seed), round \(round)")
                 downloaded.formUnion(after.subtracting(before))
                 notes += trip.notes
-                // The task's files must have arrived too, unless a note of the merge says why not.
+                // The task's files must have arrived too, unless the merge reported that it skipped
+                // a cache or a virtual environment.
                 guard
                     !trip.notes.contains(where: { $0.hasPrefix("cache") || $0.hasPrefix("virtual") }
                     )

@@ -14,7 +14,10 @@ import TreeFixtures
         return BlobDigest(hashing: stored)
     }
 
-    /// Builds a tree from words: `f:PATH`, `d:PATH`, `l:PATH` and `x:BLOB SIZE,OFFSET,LENGTH`.
+    /// Builds a tree from a description with one word per entry.
+    ///
+    /// `f:PATH` is a file, `d:PATH` a folder and `l:PATH` a symlink. `x:SIZE,OFFSET,LENGTH` is an
+    /// extent in a blob of SIZE bytes.
     private func tree(_ words: String, extraBytes: Int = 0, extraEntries: Int = 0) -> BlobDigest {
         var page = ManifestPage()
         var (bytes, entries) = (extraBytes, extraEntries)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FileTrees
 
-/// `--here --upload .git`, in every layout that Git has for its own folder.
+/// `--here --upload .git`, for every layout that the `.git` folder can have.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct RepositoryUploadTests {
     private static let layouts = """
         mkdir local; cd local

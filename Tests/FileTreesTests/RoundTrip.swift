@@ -8,7 +8,8 @@ final class RoundTrip {
     let scratch: Scratch
     /// The notes of the latest merge, with paths relative to `here`.
     private(set) var notes: [String] = []
-    /// The links in `here` that the user has named.
+    /// The symlinks in `here` that the user has named explicitly, which a merge may follow out of
+    /// the folder.
     var namedLinks: [String] = []
     private let store = TestStore()
     private var since: Int64 = 0
@@ -51,12 +52,14 @@ final class RoundTrip {
 
     /// Merges the task's changes, as a new client process would.
     ///
-    /// With a history it fetches only changes, unless `isWhole`, and withdraws removed files.
+    /// Given the `history` of earlier merges, it deletes files that the task has since removed, and
+    /// fetches only what has changed since then, unless `isWhole` is set.
     func fetch(
         after history: MergeHistory? = nil, isWhole: Bool = false,
         _ adjust: (inout MergeOptions) throws -> Void = { _ in }
     ) throws {
-        // A file that is downloaded in the clock tick in which it was written is not recorded.
+        // Wait a clock tick: a merge does not record the origin of a file that it downloads in the
+        // same tick in which the file was written.
         scratch.settle()
         let outputs = try store.pack(scratch["node/work"]) {
             $0.selection = .changed(baseline: scratch["baseline"])

@@ -49,7 +49,8 @@ import TreeFixtures
         #expect(store.takeCounts().reads == blobCount && blobCount < 60)
         try TreeUnpacker.merge(tree.digest, from: store, into: scratch["new/merged"])
         let original = try scratch.inventory("in")
-        // A merge marks a task's link in the digits below a millisecond.
+        // A merge marks each symlink that comes from a task by setting the sub-millisecond digits
+        // of its mtime to 794600.
         let marked = original.replacing(/( l 777 \d+\.\d{3})\d{6}/) { "\($0.1)794600" }
         let copies = try [
             scratch.inventory("fresh") == original, scratch.inventory("new/merged") == marked,
@@ -94,7 +95,7 @@ import TreeFixtures
             mkdir -p in/b outside; echo secret > outside/f; ln -s in link; cd in
             touch a b/f c d; mkfifo pipe; chmod 6755 a
             """)
-        // Each entry is swapped after the walk has seen it, and before it is opened.
+        // Replace each entry after the packer has listed it, but before the packer opens it.
         let swaps = [
             "b": "mv in/b gone; ln -s ../outside in/b", "c": "ln -sf ../outside/f in/c",
             "d": "rm in/d; mkfifo in/d",
@@ -164,7 +165,8 @@ import TreeFixtures
         if geteuid() == 0 { options.owner = FileOwner(user: 1_234, group: 99) }
         let root = try store.pack(scratch["in"]).tree.digest
         try TreeUnpacker.unpack(root, from: store, into: scratch["work"], options: options)
-        // Edit at once, in the same clock tick unless the unpacker waited; keep size and mtime.
+        // Edit a file at once, keeping its size and mtime. Only its ctime reveals the edit, and
+        // only if the unpacker waited for the next clock tick.
         try scratch.write("new\n".utf8, to: "work/zz")
         utimensat(AT_FDCWD, scratch["work/zz"], FileClock.times(modified: 5_000_000_000), 0)
         let owners = try scratch.shell("find work -mindepth 1 -printf '%U:%G\\n' | sort -u")

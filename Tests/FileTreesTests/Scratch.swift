@@ -60,7 +60,9 @@ final class Scratch {
         ).split(separator: "\n").joined(separator: " ")
     }
 
-    /// Waits until new edits get later timestamps than all so far, and returns the dividing time.
+    /// Waits until the file system's clock has passed the current time, and returns that time.
+    ///
+    /// Later edits then get later timestamps than all earlier edits.
     @discardableResult
     func settle() -> Int64 {
         var time = timespec()
@@ -113,7 +115,7 @@ final class TestStore: BlobSink, BlobSource {
         return try TreePacker.pack([PackSource(path: path)], into: self, options: options)
     }
 
-    /// Packs as a client does, with a cache and the cached blobs that this store has.
+    /// Packs as a client does, skipping the blobs that `cache` lists and this store already has.
     func upload(_ path: String, cache: UploadCache) throws -> PackResult {
         try pack(path) {
             $0.cache = cache

@@ -6,7 +6,8 @@ import TreeFixtures
 
 /// The ranks' checkpoint folders merge as if they were on a shared disk.
 @Suite struct SharedFolderTests {
-    /// Ranks with folders in memory, on one clock, and the last round's result.
+    /// Simulated ranks with in-memory folders and a common clock, and the result of their last
+    /// checkpoint round.
     private final class Ranks {
         private struct File {
             var text: String
@@ -47,7 +48,7 @@ import TreeFixtures
                 })
         }
 
-        /// Keeps only the destination of a rank's last rename, as after a restart of its daemon.
+        /// Forgets the source path of a rank's last rename, as happens when its daemon restarts.
         func forgetSource(_ rank: Int) throws {
             let last = moves[rank].count - 1
             moves[rank][last].source = try #require(moves[rank][last].destination)
@@ -102,7 +103,8 @@ import TreeFixtures
         _ = try ranks.round()
         #expect(!ranks.shared.hasChanges && ranks.shared.writers.isEmpty)
         for step in ["1", "2"] {
-            // The program's rank 0 is on the second node.
+            // The program numbers its ranks differently from Magpie: the second node writes shard
+            // 0.
             ranks.write(1, "c/s0", step)
             ranks.write(0, "c/s1", step)
             #expect(try ranks.round() == ["c/config=same", "c/s0=\(step)", "c/s1=\(step)"])
@@ -146,7 +148,8 @@ import TreeFixtures
 
     @Test func `a folder that is cleared and filled again keeps the new files of all`() throws {
         let ranks = Ranks(2, restoring: ["c/last/gone": "0"])
-        // The node notices the removal late.
+        // The first node notices its removal of the folder only after the second has written a new
+        // file there.
         ranks.write(1, "c/last/s1", "1")
         ranks.wait()
         try ranks.move(0, "c/last", to: nil)

@@ -2,7 +2,7 @@ import FileTrees
 import Model
 import Testing
 
-/// Trees that share most of their bytes share most of their samples.
+/// Trees that share most of their bytes have most of the blobs in their sketches in common.
 @Suite struct TreeSketchTests {
     @Test func `samples follow the bytes, and not the number of files`() throws {
         let (scratch, store) = (try Scratch(), TestStore())

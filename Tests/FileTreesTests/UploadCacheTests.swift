@@ -95,7 +95,8 @@ import TreeFixtures
         #expect(result.writtenCount == 3 && result.conflictCount == 0)
         #expect(try upload().read == 0)
 
-        // The cutoff time says that nothing has changed, but the cache detects the edit.
+        // Set the cutoff time so that no file looks edited. The upload cache must still detect the
+        // edit.
         try scratch.shell("echo mine > in/1.c")
         options.unchangedSinceNanoseconds = .max
         try TreeUnpacker.merge(outputs, from: store, into: scratch["in"], options: options)

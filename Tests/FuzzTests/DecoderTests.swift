@@ -26,7 +26,7 @@ import Testing
     func `every truncation and bit flip is refused, or decoded consistently`(
         row: Row
     ) throws {
-        // Large encodings would take too long here, and another test mutates them.
+        // Skip large encodings, which would take too long here; another test mutates them.
         for bytes in try Corpus.kept.encodings(for: row.decoder) where bytes.count <= 128 {
             for count in bytes.indices {
                 #expect(row.decoder.violation(for: Array(bytes.prefix(count))) == nil)

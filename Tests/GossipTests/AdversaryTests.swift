@@ -137,7 +137,7 @@ import Testing
         let before = try State(network, 0)
         let payload = Samples.messages[index].encoded
         var counter: UInt64 = 3_000_000
-        // Truncated, with trailing bytes, and with impossibly large counts.
+        // Build invalid payloads: truncated, with trailing bytes, and with impossibly large counts.
         var wrong = payload.indices.dropFirst().map { Array(payload.prefix($0)) } + [payload + [0]]
         for place in payload.indices {
             for count in [[0xFF, 0xFF, 0xFF, 0xFF, 0x0F], [UInt8](repeating: 0xFF, count: 10)] {
@@ -167,7 +167,8 @@ import Testing
         let encrypted = try #require(
             Envelope.payload(
                 of: packet(plain, in: network, boot: boot, counter: 4_000_000, via: .datagram)))
-        // Plaintext, encrypted for another counter, and truncated within the tag.
+        // Invalid payloads: one not encrypted, one encrypted for another counter, and some with a
+        // truncated authentication tag.
         let wrong = [plain, Array(encrypted)] + (1...16).map { Array(encrypted.dropLast($0)) }
         for (number, payload) in wrong.enumerated() where payload.count <= 1_295 {
             let bytes = Envelope.seal(

@@ -90,7 +90,8 @@ import Testing
         #expect(network.machines[0].membership?.members.count == 1)
     }
 
-    /// Found by a soak: the gossip of an admission was lost, and the joiner's sponsor was gone.
+    /// Found by a soak test: the gossip about an admission was lost, and then the joiner's sponsor
+    /// died.
     @Test(arguments: [Duration.seconds(1), .seconds(120)])
     func `a joiner presents its own admission when its sponsor is gone`(
         silence: Duration
@@ -171,7 +172,7 @@ import Testing
         let before = scheme.verified
         network.tell(
             0, .received(bytes, from: VirtualNetwork.address(2), via: .stream))
-        // One check for the envelope, and one for the first forged admission.
+        // Only two signatures are verified: the envelope's, and the first forged admission's.
         #expect(scheme.verified - before == 2)
         #expect(network.machines[0].notes.dropped["forged statement"] == 1)
     }
@@ -421,7 +422,7 @@ import Testing
         try network.form()
         var membership = try #require(network.machines[0].membership)
         let ring = try #require(membership.ring)
-        // Many members that only exist as certified statements.
+        // Add many members that exist only as signed statements, with no running node.
         var admitted: [Admission] = []
         for number in 0..<4_000 {
             var seed = [UInt8](repeating: 77, count: 32)

@@ -4,8 +4,11 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Two members each accept a short-lived duplicate of the other while the original is cut off; each
-/// then has the wrong address for the other, and takes it for a former instance.
+/// Two members must find each other again after each has accepted a short-lived duplicate of the
+/// other.
+///
+/// Each duplicate ran while its original was cut off. Afterwards each member has the wrong address
+/// for the other, and mistakes the other's running process for a former instance.
 @Suite struct CopiedTwiceTests {
     /// A cluster of `count` members; machine 5 is empty, and runs the duplicates.
     private func cluster(of count: Int, seed: UInt64) throws -> VirtualNetwork {

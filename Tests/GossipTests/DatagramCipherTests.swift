@@ -33,7 +33,7 @@ import Testing
         #expect(cipher.decrypt(packet, of: alice.publicKey, for: bob) == secret)
         #expect(cipher.decrypt(packet, of: alice.publicKey, for: eve) == nil)
         #expect(cipher.decrypt(packet, of: bob.publicKey, for: eve) == nil)
-        // One cipher also serves a node whose key has been rotated.
+        // The cipher still decrypts after the node's own key has changed, as in a key rotation.
         #expect(cipher.decrypt(packet, of: alice.publicKey, for: bob) == secret)
         #expect(cipher.keyCount == 1)
     }

@@ -18,7 +18,7 @@ import Testing
         return network
     }
 
-    /// With a `suspicionFactor` of 3, five of these seeds declare the node dead.
+    /// Five of these seeds were chosen because they fail if `suspicionFactor` is only 3.
     @Test(.slow, arguments: [4, 5, 12, 35, 48, 1, 2, 3] as [UInt64])
     func `a node frozen for five seconds is not declared dead, and declares nobody dead`(
         seed: UInt64
@@ -72,7 +72,8 @@ import Testing
         #expect(network.recorded?.isEmpty == true)
     }
 
-    /// Late confirmations move the deadline into the past, although the node did not stall.
+    /// Late confirmations shorten the suspicion timeout so that its deadline is already past, which
+    /// the node must not mistake for having stalled.
     @Test func `a suspicion that others confirm late does not count as a stall`() throws {
         let network = try network(of: 6, seed: 1)
         var membership = try #require(network.machines[0].membership)

@@ -21,7 +21,8 @@ import Testing
                 testDescription: "foul", loss: 0.1, duplication: 0.3, delayMax: .milliseconds(30)),
             orderly,
         ]
-        /// No reordering: the duplicate gets the original's question before the final reply.
+        /// A network without reordering, so that the duplicate gets the original's
+        /// `instanceQuestion` before the reply that stops it.
         static let orderly = Weather(testDescription: "orderly", delayMax: .zero)
     }
 
@@ -60,7 +61,7 @@ import Testing
         }
     }
 
-    /// Runs the network, and counts the steps in which a member does not accept the original.
+    /// Runs the network, and counts the steps in which some member does not accept the original.
     private func lapses(_ network: VirtualNetwork, for duration: Duration) -> Int {
         var count = 0
         network.run(for: duration) {
@@ -190,7 +191,8 @@ import Testing
         network.isOpen = { from, to, _ in from != 5 && to != 5 }
         try startCopy(in: network)
         network.run(for: .seconds(60))
-        // The original is younger now, and known to all.
+        // Restart the original, so that it is the younger instance but the one that all members
+        // accept.
         network.kill(2)
         try network.start(2)
         network.run(for: .seconds(30))
@@ -369,7 +371,8 @@ import Testing
         network.run(for: .seconds(30))
         // The duplicate reaches only the original, and truthfully claims to be older.
         network.isOpen = { from, to, _ in (from != 5 && to != 5) || from == 2 || to == 2 }
-        // No reordering: the duplicate must get the question before the reply that stops it.
+        // Disable reordering, so that the duplicate gets the `instanceQuestion` before the reply
+        // that stops it.
         network.delayMax = .zero
         let original = network.machines[2].membership?.boot
         if let boot = original {

@@ -75,7 +75,8 @@ import Testing
                 network.recorded = []
                 network.speak(as: 3, boot: boot, to: 2, message, via: channel)
                 let answers = (network.recorded ?? []).filter { $0.from == 2 && $0.to == 3 }
-                // A stream gets a rate-limited eviction notice; a datagram gets no answer.
+                // An evicted node gets a rate-limited eviction notice over a stream, but no answer
+                // to a datagram.
                 #expect(answers.isEmpty || channel == .stream)
             }
         }
@@ -158,8 +159,9 @@ import Testing
         isHeardOf: Bool
     ) throws {
         let network = try network()
-        // The eviction spares the nodes sponsored when it was requested. One more joins while the
-        // lock commits, or through a sponsor that has not learned of the eviction.
+        // An eviction spares only the nodes that its target had sponsored when it was requested.
+        // Node 5 joins too late for that: either while the lock commits the eviction, or afterwards
+        // through the target, which has not learned of it.
         let token = try network.token(from: 3)
         if !isHeardOf {
             network.isOpen = { from, to, _ in [3, 5].contains(from) == [3, 5].contains(to) }
@@ -235,7 +237,8 @@ import Testing
         #expect(network.machines[3].membership?.ownEviction != nil)
     }
 
-    /// Found by a soak: the eviction was signed only by a voter that the evicted node did not know.
+    /// Found by a soak test: the eviction was signed only by a voter that the evicted node did not
+    /// know.
     @Test func `an evicted node that missed a voter change is still notified`() throws {
         let network = try network()
         network.kill(3)
@@ -248,7 +251,8 @@ import Testing
         #expect(network.machines[3].notes.isEvicted)
     }
 
-    /// Found by a soak: the notice went to the node's old address, and the duplicate kept running.
+    /// Found by a soak test: the eviction notice went to the node's old address, so the copy kept
+    /// running.
     @Test func `a copy of an evicted node's disk is notified, wherever it runs`() throws {
         let network = try network()
         network.kill(3)

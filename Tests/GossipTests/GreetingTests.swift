@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    /// The differences that make a first probe more than a greeting.
+    /// The properties of a first probe that stop it from counting as a greeting.
     enum Difference: CaseIterable { case memberList, news, piggyback, boot, address }
 
     @Test(.slow, arguments: [20, 40, 100])
@@ -72,7 +72,8 @@ import Testing
         #expect(stage.answers(to: greeting).map(\.count) == [greeting.count])
         #expect(stage.believed == nil && !stage.isChallenged)
         #expect(stage.answers(to: greeting).isEmpty)
-        // A second probe is challenged; the first remains a replay once the instance is verified.
+        // A second probe makes the receiver challenge the sender. Even after the sender has passed,
+        // the replayed greeting gets no answer.
         _ = stage.answers(to: try stage.probe())
         #expect(stage.isChallenged)
         stage.network.run(for: .milliseconds(10))

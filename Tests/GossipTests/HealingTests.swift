@@ -23,7 +23,8 @@ import Testing
         }
     }
 
-    /// An unhealthy node waits up to nine seconds for a reply that was lost with its link.
+    /// An unhealthy node waits up to nine seconds for a reply that was lost during the cut, and
+    /// this wait must not delay the healing.
     @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
     func `after a one-way cut a node sees all others within two seconds`(seed: UInt64) throws {
         for isDeaf in [true, false] {
@@ -75,7 +76,8 @@ import Testing
         for number in rest { #expect(network.state(of: 1, at: number) == .left) }
     }
 
-    /// The current probe rounds were drawn while the node was considered dead.
+    /// The peers chose their current probe order while they considered the node dead, so the order
+    /// left it out.
     @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
     func `a returned node's next failure is detected as quickly as any`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 20)

@@ -58,7 +58,7 @@ import Testing
         network.run(for: .seconds(60))
         #expect(!isMember(3, network))
         #expect(network.machines[3].notes.refusal == .inviterAsked)
-        // The token is still valid.
+        // The failed join has not used up the token.
         network.isOpen = { _, _, _ in true }
         network.run(for: .seconds(20))
         try network.join(3, by: token, seeds: [0, 1])

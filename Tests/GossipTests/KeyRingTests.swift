@@ -110,7 +110,8 @@ import Testing
 
 @Suite struct TokenTests {
     @Test func `a token's secret derives from the key, not only from the generator`() throws {
-        // Two nodes with one generator seed, as if an eavesdropper had computed its state.
+        // Give two nodes the same random generator seed, as if an eavesdropper had worked out the
+        // generator's state.
         func seed(of number: Int) throws -> [UInt8] {
             let key = NodeKey(seed: [UInt8](repeating: UInt8(number), count: 32))
             var membership = try Membership(

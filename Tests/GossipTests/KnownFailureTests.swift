@@ -129,7 +129,8 @@ import Testing
         }
     }
 
-    /// A gossiped "you are dead" is refuted, and no node that answers stays dead.
+    /// A node refutes a rumour of its own death, so no node that still answers stays marked as
+    /// dead.
     @Test func `a node that is told of its own death refutes it`() throws {
         let network = VirtualNetwork(seed: 6, count: 5)
         try network.form()
@@ -146,7 +147,8 @@ import Testing
         #expect(network.machines[2].membership?.isMember == true)
     }
 
-    /// An overloaded node's timers always fire late; detection may take longer, but must end.
+    /// An overloaded node's timers always fire late; it may take longer to detect a death, but must
+    /// still detect it.
     @Test(arguments: [100, 200, 400])
     func `a node that is always late still finds the dead`(milliseconds: Int) throws {
         let network = VirtualNetwork(seed: 7, count: 3, profile: .local)
@@ -160,7 +162,7 @@ import Testing
         #expect(network.deaths(of: [1], seenBy: [0], since: begin) == 0)
     }
 
-    /// The token's issuer joined a moment ago, and the seed has not learned of it.
+    /// Scenario: the token's issuer joined a moment ago, and the seed does not know the issuer yet.
     @Test func `a token whose issuer the seed does not know yet works a moment later`() throws {
         let network = VirtualNetwork(seed: 8, count: 4)
         try network.bootstrap()
@@ -182,8 +184,8 @@ import Testing
         #expect(network.allSee(0..<4))
     }
 
-    /// Found with `simulate soak`: an earlier instance's challenge answer, delayed by a clogged
-    /// link, locked the running instance out for ever.
+    /// Found with `simulate soak`: a former instance's answer to a challenge arrived late over a
+    /// congested link, and the peer then rejected the running instance permanently.
     @Test func `a late answer from an earlier instance does not displace the running one`() throws {
         let network = VirtualNetwork(seed: 10, count: 3)
         try network.form()

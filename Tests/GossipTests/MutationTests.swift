@@ -37,7 +37,8 @@ import Testing
         }
     }
 
-    /// A thief sends its accusation three times while the member freezes for less than the timeout.
+    /// A thief of a member's key sends the same accusation three times, while the accused is frozen
+    /// for less than the suspicion timeout.
     private func repeatedAccusation(_ network: VirtualNetwork) throws -> String? {
         let thief = try #require(network.machines[4].membership)
         let incarnation = try #require(thief.member(network.id(2))).incarnation
@@ -89,7 +90,7 @@ import Testing
         return network.allSee(0..<5) ? nil : "live nodes are seen dead"
     }
 
-    /// A member dies, and member lists with its last alive message keep circulating.
+    /// A member dies, while stale member lists that show it as alive keep circulating.
     private func death(_ network: VirtualNetwork) -> String? {
         network.kill(4)
         network.run(for: .seconds(60))
@@ -173,7 +174,7 @@ import Testing
         return isNoticed && deaths == 0 ? nil : "\(deaths) live members are seen dead"
     }
 
-    /// The disk of machine 2 runs on machine 4, too, and the two can't reach each other.
+    /// Starts a copy of machine 2's disk on machine 4; the two machines can't reach each other.
     private func startCopy(in network: VirtualNetwork) throws {
         network.kill(4)
         network.machines[4].disk = network.machines[2].disk
@@ -191,8 +192,8 @@ import Testing
         return isKept ? nil : "the copy has shut out the original"
     }
 
-    /// The original's answer to a member is delayed until the node has moved to its duplicate's
-    /// address.
+    /// A member challenges the original, and the answer arrives only after the node has restarted
+    /// at its duplicate's address.
     private func lateAnswer(_ network: VirtualNetwork) throws -> String? {
         try startCopy(in: network)
         let hasLink = network.isOpen
@@ -236,7 +237,7 @@ import Testing
         return network.machines[2].notes.original == nil ? nil : "a member has stopped another one"
     }
 
-    /// A member is cut off until all others declare it dead, and then learns of that.
+    /// A member is cut off until all others declare it dead, and then learns that they have.
     private func silence(_ network: VirtualNetwork) -> String? {
         network.isOpen = { from, to, _ in from != 2 && to != 2 }
         let rest = [0, 1, 3, 4]

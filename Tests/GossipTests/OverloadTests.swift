@@ -7,8 +7,8 @@ import Testing
 
 /// Members that are short of CPU do not keep each other overloaded; profile `lan`.
 @Suite struct OverloadTests {
-    /// Loses 30 % of all packets for a minute; returns how often a member is shown as failed from 10 s to
-    /// 20 s after that.
+    /// Drops 30 % of all packets for a minute, and counts how often members are shown as failed
+    /// between 10 s and 20 s after the loss ends.
     private func failuresAfterLoss(in network: VirtualNetwork) -> Int {
         let (all, start) = (network.machines.indices, network.now)
         (network.datagramLoss, network.streamLoss) = (0.3, 0.3)
@@ -34,7 +34,7 @@ import Testing
         #expect(failuresAfterLoss(in: network) == 0)
     }
 
-    /// Each cost is twice what real daemons were measured to need on two slow cores.
+    /// The simulated CPU costs are twice those measured for real daemons on two slow cores.
     @Test(.slow) func `two hundred nodes on two cores also recover from loss`() throws {
         let network = VirtualNetwork(seed: 1, count: 200)
         try network.startFormed()
@@ -46,7 +46,8 @@ import Testing
         #expect(failuresAfterLoss(in: network) == 0)
     }
 
-    /// Node 0's probes of some members time out and get late replies; then it probes a dead member.
+    /// Scenario: node 0's probes of some members time out and get late replies, and then it probes
+    /// a dead member.
     @Test(arguments: [(1, true), (2, false)])
     func `a node sends a single ping once two members have replied late`(
         lateCount: Int, asksForHelp: Bool
@@ -74,7 +75,8 @@ import Testing
         #expect((asksForHelp ? 7...20 : 1...1).contains(sent))
     }
 
-    /// With a backlog of more than eight seconds, every answer expires.
+    /// A node that is more than eight seconds behind sees every answer expire, so it would repeat
+    /// its challenges for ever.
     @Test func `an expired answer to a challenge causes no new challenge`() throws {
         let network = VirtualNetwork(seed: 1, count: 3)
         try network.startFormed()

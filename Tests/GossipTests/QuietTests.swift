@@ -27,7 +27,8 @@ import Testing
         network.run(for: .seconds(10))
         let heard = network.machines[0].notes.piggybacks.filter { $0.from == network.id(1) }
         #expect(heard.allSatisfy { $0.piggyback == [1, 9] })
-        // One probe a second in each direction; the first second's may have no piggyback yet.
+        // Each node probes once a second, but the first of the ten probes may carry no piggyback
+        // payload yet.
         #expect(heard.count { $0.isAnswer } >= 9)
         #expect(heard.count { !$0.isAnswer } >= 9)
     }
@@ -40,7 +41,8 @@ import Testing
             network.run(for: time)
             return (network.recorded ?? []).count { $0.channel == .stream }
         }
-        // An exchange is due every 30 s ± 25 %; every tenth takes place, and is answered.
+        // Each node's exchange is due every 30 s ± 25 %, but only every tenth is carried out. An
+        // exchange is two frames: a request and its reply.
         let count = frames(within: .seconds(3_000))
         #expect((4 * 2 * 8...4 * 2 * 12).contains(count))
     }

@@ -5,7 +5,8 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// When many nodes join at once, their sponsors inform them of each other, instead of gossip.
+/// When many nodes join at once, the joiners learn of each other from their sponsors instead of by
+/// gossip.
 @Suite struct RecentJoinerTests {
     /// Joins machines at once, each through one of the first `sponsors` machines.
     ///
@@ -44,7 +45,8 @@ import Testing
         }
         times.sort()
         #expect(times[5] <= .milliseconds(500))
-        // Sponsors gossip among themselves, and joiners miss whatever their sponsor misses.
+        // The slowest run may take longer: sponsors learn of each other's joiners by gossip, and if
+        // a sponsor misses one, so do its joiners.
         #expect(times[9] <= .seconds(5))
     }
 

@@ -130,7 +130,7 @@ import Testing
         var copy = ring
         #expect(copy.add(admission) == .void)
         #expect(copy[joiner.id] == nil)
-        // A node that the key admitted before the rotation stays.
+        // A node that was admitted with the old key before the rotation stays a member.
         #expect(copy[network.id(4)] != nil)
     }
 
@@ -255,7 +255,7 @@ import Testing
         network.kill(3)
         network.agree(on: change, toldTo: [0, 1])
         network.run(for: .seconds(3))
-        // The node has not learned of the committed rotation when a joiner arrives.
+        // A joiner arrives before the restarted node has learned that its rotation was committed.
         network.isOpen = { from, to, _ in [3, 5].contains(from) == [3, 5].contains(to) }
         try network.start(3)
         try network.join(5, by: network.token(from: 3), seeds: [3])
@@ -286,7 +286,8 @@ import Testing
             try network.start(3)
             let isRenewed = network.machines[3].notes.keysRenewed > 0
             #expect(isRenewed == (count > 0))
-            // Then the new key's file, which does not name the node's ID, replaces the old file.
+            // Restart once more with only the new key, as after its file has replaced the old
+            // key's. That file does not contain the node's ID, but the ID must stay the same.
             if isRenewed { try network.start(3, key: next) }
             #expect(network.machines[3].membership?.id == node)
         }

@@ -79,12 +79,13 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         queue.insert(.leave(leaveMessage))
         let both = [Rumour.admission(Samples.admission), .leave(leaveMessage)]
         let sizeBytes = both.reduce(0) { $0 + $1.encoded.count }
-        // If only one of the two fits, the admission is sent without the state.
+        // If only one of the two rumours fits, the admission is sent and the leave message waits.
         #expect(queue.take(sizeBytesMax: sizeBytes - 1, tellingsMax: 4) == [both[0]])
         #expect(queue.take(sizeBytesMax: sizeBytes - 1, tellingsMax: 4) == [both[0]])
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == both)
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == both)
-        // The admission has been sent four times, and the state twice.
+        // The admission has reached its limit of four sends, but the leave message has been sent
+        // only twice.
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == [both[1]])
         #expect(queue.take(sizeBytesMax: sizeBytes, tellingsMax: 4) == [both[1]])
         #expect(queue.isEmpty && queue.untoldCount == 0)

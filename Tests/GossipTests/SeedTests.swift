@@ -45,7 +45,8 @@ import Testing
         #expect(network.state(of: 3, at: 4) == .dead)
     }
 
-    /// Invariant: nobody is taken for a duplicate, and no known new address is ever replaced.
+    /// At no point may a node be mistaken for a duplicate, or a member's new address be replaced
+    /// once it is known.
     @Test(.slow, arguments: 1...8 as ClosedRange<UInt64>, [2, 3, 7])
     func `a moved cluster heals under loss, duplication and delay`(seed: UInt64, count: Int) throws
     {

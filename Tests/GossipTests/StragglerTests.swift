@@ -16,7 +16,8 @@ import Testing
         return network
     }
 
-    /// With these seeds one member gets only one of two confirmations by gossip, which costs 7.6 s.
+    /// With these seeds, gossip brings one member only one of the two confirmations, which alone
+    /// would delay its detection by 7.6 s.
     @Test(.slow, arguments: [(540, 0), (18, 0.1), (88, 0.1)] as [(UInt64, Double)])
     func `helpers supply a confirmation that a member missed`(seed: UInt64, loss: Double) throws {
         let network = VirtualNetwork(seed: seed, count: 20)

@@ -44,7 +44,8 @@ import Testing
                 ?? 0, by: 3)
         network.speak(as: 3, boot: boot, to: 1, .rumours([accusation]))
         var membership = try #require(network.machines[1].membership)
-        // Only the suspicion timer advances; node 1's own probe has not even begun.
+        // Advance only the suspicion timer, so that it expires before node 1 has probed the suspect
+        // itself.
         #expect(membership.table.suspects.contains(network.id(2)))
         membership.context.advance(to: network.now + .seconds(3_600))
         let context = membership.context
@@ -101,7 +102,8 @@ import Testing
         let (network, boot) = try clusterWithThief(seed: 6, count: 3)
         network.kill(1)
         network.recorded = []
-        // The thief answers each request for help at once, in the target's place.
+        // The thief answers each indirect probe at once with an ack, as if the dead node had
+        // replied.
         for _ in 0..<400 {
             network.run(for: .milliseconds(100))
             for probe in network.machines[0].membership?.detector.probes.due(at: .distantFuture)
@@ -222,7 +224,8 @@ import Testing
         #expect(network.machines[0].notes.delivered.map(\.payload) == [[42]])
         network.kill(0)
         try network.start(0)
-        // The replay arrives first, and is held until the sender's instance passes its challenge.
+        // The replayed packet arrives first, and the restarted receiver holds it until the sender
+        // has answered a challenge.
         let source = VirtualNetwork.address(1)
         network.tell(0, .received(packet.bytes, from: source, via: .datagram))
         network.run(for: .seconds(5))
@@ -263,7 +266,8 @@ import Testing
         }
         #expect(network.machines[0].membership?.members == before)
         #expect(network.machines[0].notes.delivered.isEmpty)
-        // Queries about unknown senders are bounded: fewer bytes go out than came in.
+        // The node may ask its peers about unknown senders, but must send fewer bytes than it
+        // received.
         let cameIn = packet.bytes.count * 8 * packet.bytes.count
         #expect((network.recorded ?? []).reduce(0) { $0 + $1.bytes.count } < cameIn / 8)
         network.tell(0, .received(packet.bytes, from: source, via: .datagram))

@@ -7,7 +7,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Nodes come and go in great number, and a few stay.
+/// Many nodes join and leave, while a few stay.
 @Suite struct TurnoverTests {
     /// Each joiner is sent all earlier members, so the run time is quadratic in this count.
     private static let joinCount =
@@ -53,7 +53,8 @@ import Testing
             #expect(odd.isEmpty)
             #expect(!machine.notes.changes.contains { $0.state == .dead })
             #expect(machine.membership?.rumourCount == 0)
-            // Each visitor leaves an admission, its last alive message and a leave message.
+            // Each node that joined and left costs three stored statements: its admission, its last
+            // alive message and its leave message.
             let rows = machine.disk[.membership, default: [:]].values
             #expect(rows.reduce(0) { $0 + $1.count } <= 600 * network.machines.count)
         }
@@ -71,7 +72,7 @@ import Testing
         #expect(network.allSee(0...5))
         #expect(network.machines[5].membership?.memberCount == 10_006)
         #expect(everSeenLiving(by: 5, in: network) == staying.count)
-        // The joiner does not gossip the history back to the others.
+        // The joiner does not gossip the records of past members back to the others.
         #expect(network.machines[5].bytesSent < 20_000)
     }
 

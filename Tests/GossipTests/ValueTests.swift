@@ -149,7 +149,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     private struct Row {
         var needed: Int
         var confirmations: Int
-        /// The wait, in hundredths of the way from the longest (0) to the shortest (100).
+        /// The expected suspicion timeout, on a scale from 0 (the longest) to 100 (the shortest).
         var hundredths: Int
     }
 
@@ -258,7 +258,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         for number in 0..<3 {
             #expect((0..<5).count { _ in limiter.admits(address(number), at: .zero) } == 2)
         }
-        // Beyond the bound, all further sources share one rate limit.
+        // Once `sourcesMax` sources are tracked, all further sources share one rate limit.
         #expect((3..<9).count { limiter.admits(address($0), at: .zero) } == 2)
         #expect(limiter.count == 3)
         // The first sources are evicted once they are idle.

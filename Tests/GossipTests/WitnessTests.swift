@@ -12,7 +12,7 @@ import Testing
     private func quietNetwork(of count: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: 1, count: count)
         try network.startFormed()
-        // Run until every node knows some helpers.
+        // Run until every node knows some peers that it can ask for indirect probes.
         network.run(for: .seconds(7))
         for number in 0..<count {
             network.machines[number].membership?.detector.resume(at: .distantFuture)
@@ -101,7 +101,8 @@ import Testing
 
     // MARK: Quorums that are wrong
 
-    /// A thief can admit keys of its own, or save up accusations that the member was never shown.
+    /// A thief can forge a quorum of accusations by admitting keys of its own, or by saving up
+    /// accusations that the accused never saw.
     @Test func `a false quorum is refuted, and is void afterwards`() throws {
         let network = VirtualNetwork(seed: 1, count: 20)
         try network.startFormed()
@@ -131,7 +132,8 @@ import Testing
 
     // MARK: Members of the first release
 
-    /// The first release reads a list of rumours, and gossips and probes on each accusation.
+    /// Nodes of the first release read a quorum as a list of three accusations, and gossip and
+    /// probe for each.
     @Test func `a quorum is written as the first release writes three accusations`() throws {
         let network = try quietNetwork(of: 10)
         network.kill(1)
@@ -150,7 +152,8 @@ import Testing
         #expect(payloads.allSatisfy { $0.first ?? 0 <= 20 })
     }
 
-    /// After a partition, a first-release member sends its member list and waits for refutations.
+    /// After a partition, a node of the first release sends its accusations in a member list, and
+    /// waits for them to be refuted.
     @Test(arguments: [(false, 1), (true, 2)] as [(Bool, UInt64)])
     func `a single accusation is refuted only when it comes in a member list`(
         isMemberList: Bool, incarnation: UInt64

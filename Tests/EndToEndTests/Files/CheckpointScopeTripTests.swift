@@ -2,7 +2,8 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What `--checkpoint` covers, from the user's folder to the next attempt and back.
+/// Which files `--checkpoint` carries from the user's folder to the next attempt, and back to the
+/// user.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointScopeTripTests {
     private func run(_ script: String) async throws {

@@ -6,7 +6,8 @@ import Testing
 /// Long jobs keep their progress; `Scripts/trials/checkpoint` tries a real training loop.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointTripTests {
-    /// Each attempt adds a word when it begins, and another when it is asked to stop.
+    /// Creates a job that appends "run" to its checkpoint when an attempt starts, and "stop" on
+    /// SIGTERM.
     private static let job = #"""
         cat >job <<'END'
         #!/bin/sh

@@ -30,7 +30,7 @@ struct FileLossTests {
         }
     }
 
-    /// The HTTP parser llhttp with a main program, beside the sources of BoringSSL.
+    /// A sample project: the llhttp HTTP parser with a main program, plus BoringSSL's sources.
     private static let project = #"""
         cp -R "$CHECKOUTS/swift-nio/Sources/CNIOLLHTTP" llhttp
         cp -R "$CHECKOUTS/swift-nio-ssl/Sources/CNIOBoringSSL" boringssl

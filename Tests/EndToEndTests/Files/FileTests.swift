@@ -3,7 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Files that go to tasks and come back, with real daemons and the real client.
+/// Uploading files to tasks and downloading their results, with real daemons and the real client.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct FileTests {
     /// How many scenarios run at a time.
@@ -68,7 +68,8 @@ struct FileTests {
             """#)
     }
 
-    /// Kills a client whose upload is stuck, once a second client on a terminal has shown progress.
+    /// Stalls a client's upload, checks that a second client on a terminal shows progress, and
+    /// kills both.
     private func interruptUpload(_ shell: UserShell) async throws {
         let (sizeBytes, passedBytes) = (32 << 20, 24 << 20)
         try await shell.run("head -c \(sizeBytes) /dev/urandom >large")

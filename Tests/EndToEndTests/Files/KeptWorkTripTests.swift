@@ -5,7 +5,10 @@ import Testing
 /// `status` reports a task's saved work correctly, and the commands that it prints work as is.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct KeptWorkTripTests {
-    /// `printed TASK LINE LABEL` prints the first command with LABEL below LINE in `status` output.
+    /// Shell helpers that read the output of `client status`.
+    ///
+    /// `printed TASK LINE LABEL` prints the first suggested command that has the label LABEL and
+    /// comes after the line that starts with LINE.
     private static let helpers = #"""
         printed() { client status "$1" | sed -n "/^$2/,\$s/^  $3: *//p" | head -n 1 | grep .; }
         shows() { client status "$1" | grep -q "$2"; }

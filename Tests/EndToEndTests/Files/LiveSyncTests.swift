@@ -8,7 +8,10 @@ import Testing
 /// Files saved in an attached task are synced back while it runs, and survive its node's loss.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct LiveSyncTests {
-    /// `start OPTION…` attaches to a server that holds `server.log` open; `work SCRIPT` execs.
+    /// Shell helpers for a live-sync task.
+    ///
+    /// `start OPTION…` runs an attached task: a web server that keeps `server.log` open. `work
+    /// SCRIPT` runs a script inside that task.
     private static let helpers = #"""
         start() {
             client run --name desk --here -p 0:8000 "$@" \

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The real client loses none of the user's files, and says what it does to them.
+/// The real client loses none of the user's files, and reports what it does to them.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct LocalSafetyTests {
     private static let scripts = [

@@ -6,7 +6,10 @@ import Testing
 /// Files that were never stored, or whose store is damaged, with real daemons and the real client.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct LostWorkTests {
-    /// `detach NAME WORD…` runs a task to its end; `kept COUNT` counts unstored folders.
+    /// Shell helpers for results that could not be stored.
+    ///
+    /// `detach NAME WORD…` runs a detached task to its end. `kept COUNT` checks that the node keeps
+    /// COUNT folders of unstored results.
     private static let helpers = #"""
         detach() { client run -d --name "$@"; client wait "$1" || true; }
         kept() { [ "$(ls "$DATA/unstored" | wc -l)" = "$1" ]; }
@@ -97,7 +100,9 @@ struct LostWorkTests {
         }
     }
 
-    /// Runs `body` while the first node is cut off with the task `job`, which waits for `$SHARED/go`.
+    /// Runs `body` while the first node, which runs the task `job`, is cut off.
+    ///
+    /// The task waits for the file `$SHARED/go`.
     private func cutOff(
         as owner: TestUser.Kind?, _ options: String, before: String = "", _ body: String,
         afterwards: String

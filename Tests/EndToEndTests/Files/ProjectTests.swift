@@ -34,10 +34,10 @@ struct ProjectTests {
         }
     }
 
-    /// Creates a project.
+    /// Creates a project, and defines shell helpers.
     ///
-    /// `pasted [WORDS]` runs the command after WORDS in the last message. `quiet` checks that there
-    /// were only progress messages.
+    /// `pasted [WORDS]` runs the command that the client's last message suggests after WORDS.
+    /// `quiet` checks that the client printed only progress messages.
     private static let prelude = #"""
         pasted() {
             hint=$(tr -d '\r' <"$OWN/errors" | sed -n "s/.*${1:-for example: }//p" | tail -n 1)

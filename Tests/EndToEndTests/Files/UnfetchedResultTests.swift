@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Results that nobody has fetched, with real daemons, disks and the real client.
+/// Results that nobody has downloaded yet, with real daemons, disks and the real client.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct UnfetchedResultTests {
     /// `detach NAME WORD…` runs a task to its end; `fate TASK STATE` checks its results' state.
@@ -73,7 +73,7 @@ struct UnfetchedResultTests {
         }
     }
 
-    /// A few files are flushed one by one, and many with their file system.
+    /// The client flushes a few files with `fsync` on each, and many files with one `syncfs`.
     @Test(.needs("strace"))
     func `results stay unfetched until the client has flushed them to disk`()
         async throws

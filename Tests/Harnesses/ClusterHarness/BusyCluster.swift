@@ -29,11 +29,12 @@ final class BusyCluster {
     /// How long a program takes to exit after its stop signal.
     var stopTime: Duration = .seconds(1)
     private var specs: [ContainerID: TaskSpec] = [:]
-    /// How many of each node's commands were carried out.
+    /// For each node, how many of its container commands have been carried out.
     private var done: [Int]
     private var lastNumber: UInt64 = 0
 
-    /// With `isHasty`, preemption by share waits for seconds instead of minutes.
+    /// Creates the cluster; `isHasty` shortens the waits of fair-share preemption from minutes to
+    /// seconds.
     init(_ count: Int, isHasty: Bool = false, mutation: NodeMutation? = nil) throws {
         cluster = try FileCluster(count, mutation: mutation) { _, configuration in
             configuration.capacity = Resources(cpuMillis: 4_000, memoryBytes: 4 << 30)

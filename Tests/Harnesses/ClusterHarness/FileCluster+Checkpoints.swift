@@ -10,7 +10,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Plays the runner's part in checkpoints; trees are named by their numbers.
+/// Simulates the runner's side of checkpointing; tests refer to trees by number.
 extension FileCluster {
     typealias Attempt = (node: Int, id: ContainerID)
 
@@ -22,14 +22,14 @@ extension FileCluster {
         return spec
     }
 
-    /// The store's checkpoint requests for an attempt, since its daemon started.
+    /// The requests to store an attempt's checkpoint that its daemon has made since it started.
     func checkpointRequests(of attempt: Attempt) -> [CheckpointRequest] {
         self[attempt.node].blobCommands.compactMap {
             if case .storeCheckpoint(attempt.id, let request) = $0 { request } else { nil }
         }
     }
 
-    /// Waits for the next periodic request, and answers it.
+    /// Waits for the attempt's next periodic checkpoint request, and answers it.
     func answerNext(_ attempt: Attempt, _ result: CheckpointResult) throws {
         let count = checkpointRequests(of: attempt).count
         run(for: FileCluster.checkpointInterval * 2) {
@@ -39,7 +39,7 @@ extension FileCluster {
         try answer(attempt, result)
     }
 
-    /// Answers the last request.
+    /// Answers the attempt's latest checkpoint request.
     func answer(_ attempt: Attempt, _ result: CheckpointResult) throws {
         let request = try #require(checkpointRequests(of: attempt).last)
         switch result {
@@ -55,7 +55,8 @@ extension FileCluster {
         for number in numbers { try answerNext(attempt, .stored(FileCluster.tree(number))) }
     }
 
-    /// The program exits, and the store takes its final checkpoint and empty outputs.
+    /// Makes the program exit, answers the final checkpoint request with `result`, and stores empty
+    /// outputs.
     func exit(_ attempt: Attempt, code: Int32, _ result: CheckpointResult) throws {
         tell(attempt.node, .container(attempt.id, .exited(ExitStatus(code: code))))
         try answer(attempt, result)

@@ -33,7 +33,8 @@ extension FileCluster {
         starts.contains { $0.id.task == attempt.id.task && $0.id != attempt.id }
     }
 
-    /// Waits for a paused attempt to resume; returns whether it did, with no other attempt.
+    /// Waits for a paused attempt to resume; returns true if it did and no other attempt was
+    /// started.
     func goesOn(_ attempt: Attempt) -> Bool {
         guard isFrozen(attempt) else { return false }
         pass(60) { !isFrozen(attempt) }

@@ -10,7 +10,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Tasks on several nodes, each rank of which fills its node.
+/// Helpers for multi-node tasks in which each rank fills its node.
 extension FileCluster {
     static func forRanks(_ count: Int, mutation: NodeMutation? = nil) throws -> FileCluster {
         try FileCluster(count, mutation: mutation, isReadable: true) { $1.allowsHostNetwork = true }
@@ -30,7 +30,7 @@ extension FileCluster {
         return try launch(spec, as: FileCluster.task(number))
     }
 
-    /// Lets time pass, with the drivers' housekeeping.
+    /// Lets time pass, sending the nodes housekeeping events as a driver would.
     func pass(_ seconds: Int, until isDone: () -> Bool = { false }) {
         for _ in 0..<seconds where !isDone() {
             run(for: .seconds(1), until: isDone)
@@ -60,7 +60,7 @@ extension FileCluster {
         run(for: .milliseconds(50))
     }
 
-    /// Waits until an exited rank 0 asks to store its outputs, and answers.
+    /// Waits until rank 0, which has exited, asks to store its outputs, and answers the request.
     func conclude(_ zero: Attempt) {
         pass(40) {
             self[zero.node].blobCommands.contains {

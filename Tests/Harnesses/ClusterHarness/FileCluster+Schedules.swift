@@ -11,7 +11,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// One schedule, its runs by the minute in which they are due, and wall clocks that jump.
+/// Helpers for testing one schedule with wall clocks that jump; runs are identified by their due
+/// minute.
 extension FileCluster {
     static let schedule = task(1)
 
@@ -53,7 +54,8 @@ extension FileCluster {
         run(for: .seconds(wait))
     }
 
-    /// The minutes of the scheduled runs that were started, once for each start.
+    /// The due minute of each scheduled run that was started; a run that started twice appears
+    /// twice.
     var startedMinutes: [Int64] {
         starts.compactMap { start in
             guard case .run(_, _, let due)? = createdSpec(of: start.id.task)?.scheduleRole else {
@@ -63,7 +65,7 @@ extension FileCluster {
         }.sorted()
     }
 
-    /// The skipped runs that a node has records of, by their first minute.
+    /// A node's records of skipped runs, keyed by the due minute of the first run that each covers.
     func skips(at index: Int = 0) throws -> [Int64: RunSkip] {
         try node(index) { $0.table.runs(of: FileCluster.schedule) }
             .reduce(into: [:]) { $0[$1.due?.minute.value ?? -1] = $1.skip }

@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Tasks that are named by number, their dependencies, and table messages that come late.
+/// Helpers for numbered tasks, their dependencies, and delayed task table messages.
 extension FileCluster {
     /// A task without files; only `node` can run it, if one is named.
     static func plain(after dependencies: [Dependency] = [], on node: Int? = nil) -> TaskSpec {

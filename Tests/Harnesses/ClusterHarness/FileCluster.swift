@@ -23,7 +23,8 @@ final class FileCluster {
         var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
         var trees: Set<BlobDigest> = []
-        /// The empty disk and the store's budget; if set, the store reports every change of usage.
+        /// The disk's state when empty, and the store's budget; if set, the store reports every
+        /// change of usage.
         var space: (disk: DiskRoom, budgetBytes: UInt64)?
         var systemFiles: Set<String> = []
         /// Whether fetches are never answered.
@@ -33,12 +34,13 @@ final class FileCluster {
         var commands: [(id: ContainerID, command: ContainerCommand)] = []
         var blobCommands: [BlobCommand] = []
         var warnings: [String] = []
-        /// When each frozen container was frozen; `guardDeadline` applies to the others.
+        /// The time at which each frozen container was frozen; `guardDeadline` applies only to
+        /// running containers.
         var frozen: [ContainerID: Instant] = [:]
         var guardDeadline = Instant.zero
         /// Whether a `resume` is carried out and answered.
         var answersResumes = true
-        /// How far this machine's wall clock is ahead of `now`, taken as time since 1970.
+        /// The offset that is added to the simulated `now` to give this machine's wall clock time.
         var clockLead = Duration.zero
         var zones = ["UTC": ZoneRules.utc]
         /// How many messages about trees this node has received and could not decode.
@@ -52,11 +54,12 @@ final class FileCluster {
     private(set) var machines: [Machine] = []
     private(set) var now = Instant(nanoseconds: 1_000_000_000)
     private(set) var replies: [RequestID: NodeReply] = [:]
-    /// Decides by its sender, receiver and description whether a packet is lost; needs `isReadable`.
+    /// Returns true for packets to drop; works only if the cluster was created with `isReadable`.
     var loses: ((_ sender: Int, _ receiver: Int, _ packet: String) -> Bool)?
-    /// Whether all nodes with the same deadline act before any receives the others' messages.
+    /// Whether nodes with the same deadline all act before any of their messages is delivered, so
+    /// that the messages cross.
     var crossesMessages = false
-    /// The sizes of trees that differ from `treeBytes`.
+    /// The size of each tree that does not have the default size, `treeBytes`.
     var sizes: [BlobDigest: UInt64] = [:]
     private let isReadable: Bool
     private let mutation: NodeMutation?
@@ -358,7 +361,8 @@ extension FileCluster.Machine {
 }
 
 extension NodeReply {
-    /// The count of disks in the reply to a submission or a copy.
+    /// How many disks hold the data, if this is the reply to a submission or to a request to copy a
+    /// tree.
     var copies: Int? {
         switch self {
         case .submitted(_, let copies), .treeCopies(let copies): copies

@@ -19,7 +19,7 @@ struct JoiningPair {
     private(set) var claimCounts: [Int: Int] = [:]
     /// The joiner's pending disk writes.
     private(set) var unwritten: [PersistTicket] = []
-    /// The joiner's disk after the write that made it a member.
+    /// The joiner's disk contents just after the write that made it a member.
     private(set) var birthImage = DurableImage()
     private(set) var logsRead: [ContainerID] = []
     private(set) var signals: [Int32] = []
@@ -39,11 +39,15 @@ struct JoiningPair {
 
     private static let asked = RequestID(2)
 
-    /// How long the bootstrap node runs a task before the join: enough to give up copying its log.
+    /// How long the bootstrap node runs a task before the join.
+    ///
+    /// It is long enough for the node to give up copying the task's log to a peer.
     private static let loneTime = LogCopier.answerTime * (2 * LogCopier.failuresMax)
 
-    /// Before the join, the bootstrap node runs `task`, if any, for `loneTime`; with `hasEnded`,
-    /// the task then exits, and another `loneTime` passes.
+    /// Creates the pair.
+    ///
+    /// If `task` is given, the bootstrap node runs it for `loneTime` before the join. With
+    /// `hasEnded`, the task then exits, and another `loneTime` passes.
     init(
         task: TaskID? = nil, hasEnded: Bool = false, isSecondPermanentNonVoter: Bool = false,
         with settings: @escaping (Int, inout NodeConfiguration) -> Void = { _, _ in }

@@ -30,7 +30,7 @@ struct NodeRig {
     var lacksImages = false
     /// How many more writes succeed; then the power fails, and none is answered.
     private var writesLeft: Int
-    /// Writes to this space fail, as do later writes until the node gets the error.
+    /// Writes to this space fail, and so do all later writes until the node has received the error.
     var spaceRefused: DurableSpace?
     /// Writes to this space stay pending until `finishWrites`.
     var spaceAwaited: DurableSpace?
@@ -245,7 +245,8 @@ struct NodeRig {
         }
     }
 
-    /// A container as a restarted daemon finds it, with the end cause that was noted.
+    /// A container as a restarted daemon finds it, including any end cause that the previous daemon
+    /// recorded.
     func found(_ id: ContainerID, _ state: ContainerEvent) -> AdoptedContainer {
         var found = AdoptedContainer(id: id, state: state)
         for entry in commands where entry.id == id {

@@ -6,7 +6,8 @@ import Testing
 @testable import Table
 
 extension FileCluster {
-    /// Gives a node a disk with a free-space floor of 100 bytes, and the given or default budget.
+    /// Gives a node a disk on which 100 bytes must stay free; the store's budget defaults to a
+    /// quarter of the disk.
     func giveDisk(_ totalBytes: UInt64, free: UInt64? = nil, budget: UInt64? = nil, to index: Int) {
         let disk = DiskRoom(
             freeBytes: free ?? totalBytes, totalBytes: totalBytes, floorBytes: 100, leastBytes: 50,
@@ -47,7 +48,8 @@ extension FileCluster {
 }
 
 extension TableBench {
-    /// Submits and closes a task at replica 0, using `number` as the time too.
+    /// Submits and closes task `number` at replica 0, with `number` also as the wall time in
+    /// milliseconds.
     mutating func end(_ number: UInt64, leaving tree: FileTree?, retention: Duration? = nil) {
         var spec = FileCluster.spec()
         spec.retention = retention

@@ -11,10 +11,11 @@ import Model
 @testable import Table
 
 extension TaskTable {
-    /// Whether this node has the outputs of every chunk that the summary calls complete, failed or lost.
+    /// Whether this node has the outputs of every chunk that the array's summary lists as complete,
+    /// failed or lost.
     ///
-    /// Summary and pages are separate records, so they may arrive in any order. A page that was
-    /// collected is not waited for.
+    /// The summary and the result pages are separate records, so they may arrive in any order. A
+    /// page that was already collected counts as present.
     func hasResults(of array: TaskID) -> Bool {
         guard let runs = tasks[array]?.summary.runs else { return false }
         let (size, names) = (ResultPage.chunkCount, PartNames(array: array))
@@ -34,7 +35,7 @@ extension TaskTable {
 }
 
 extension TaskTable {
-    /// The tasks and arrays without a close that depend on a parent, in rising order.
+    /// The tasks and arrays that depend on `parent` and are not yet closed, in ascending order.
     func openDependents(of parent: TaskID) -> [TaskID] {
         dependents.tasks(dependingOn: parent)
     }
@@ -48,7 +49,7 @@ extension ArraySummary {
 }
 
 extension ArraySummary {
-    /// Creates a summary from chunks' ends, given in any order.
+    /// Creates an array's summary from how each chunk ended; the chunks may be given in any order.
     init(_ ends: [(number: Int, end: ChunkEnd)]) {
         self.init()
         for (number, end) in ends.sorted(by: { $0.number < $1.number }) { insert(number, end) }

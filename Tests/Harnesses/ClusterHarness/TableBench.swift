@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Several replicas on a lossy network, with disks that forget what was not written.
+/// Several task table replicas on a lossy network, with disks that lose pending writes in a crash.
 struct TableBench {
     struct Packet {
         var to: Int
@@ -27,7 +27,8 @@ struct TableBench {
     var copies: [TaskID: Int] = [:]
     /// Replicas that are gone for good.
     var lost: Set<Int> = []
-    /// How often a replica suspected a duplicate of itself, and drew a new origin.
+    /// How often a replica suspected that a duplicate uses its boot ID, and chose a new origin for
+    /// its dots.
     var duplicateSuspicions = 0
     var submitFailures: [TaskID] = []
     /// The peers that each replica reported as stalled.
@@ -184,7 +185,7 @@ struct TableBench {
                 wall: WallTime(milliseconds: 5)))
     }
 
-    /// Lets time pass without losses until all replicas are quiet and equal, or the rounds end.
+    /// Runs without packet loss until all replicas are idle and equal, for at most `rounds` rounds.
     mutating func settle(rounds: Int = 60) {
         for _ in 0..<rounds {
             now = now + .seconds(1)

@@ -8,7 +8,7 @@ package struct ByteDecoder: Sendable {
     package enum Form: Sendable {
         /// Re-encoding gives the input bytes: each value has one encoding.
         case canonical
-        /// Re-encoding may change the bytes, but further round trips do not.
+        /// The first re-encoding may change the bytes, but further round trips do not.
         case settled
         /// No guarantee: the value is never encoded, or only by other programs.
         case unwritten

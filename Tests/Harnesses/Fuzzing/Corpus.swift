@@ -3,19 +3,21 @@ import Model
 
 /// The encodings stored in the repository: one file per decoder, one line per encoding.
 ///
-/// `Scripts/fuzz --corpus` regenerates them from real encodings, and keeps the fuzzer's findings
-/// below the "found" line.
+/// `Scripts/fuzz --corpus` regenerates the files from real encodings. Inputs that the fuzzer found
+/// are listed below a file's "found" line, and are kept.
 package struct Corpus: Sendable {
     /// The folder of the corpus files.
     package var folder: URL
 
     /// The size of the largest encoding that is kept, in bytes.
     package static let sizeBytesMax = 3_072
-    /// How many encodings of one decoder are kept, findings not counted.
+    /// How many encodings are kept for each decoder, not counting inputs that the fuzzer found.
     package static let countMax = 24
     private static let foundLine = "# found"
 
-    /// The repository's corpus; `Fuzzing/` reaches this source file through a symlink.
+    /// The repository's corpus.
+    ///
+    /// The path resolves symlinks, because `Fuzzing/` reaches this source file through one.
     package static let kept = Corpus(
         folder: URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
             .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
@@ -36,7 +38,8 @@ package struct Corpus: Sendable {
         }
     }
 
-    /// Replaces a decoder's encodings, smallest first, and keeps its findings.
+    /// Replaces a decoder's encodings, sorted smallest first, and keeps the inputs that the fuzzer
+    /// found.
     package func write(_ encodings: [[UInt8]], for decoder: ByteDecoder) throws {
         let known = (try? lines(of: decoder)) ?? []
         let found = known.firstIndex(of: Corpus.foundLine).map { known[$0...] } ?? []
@@ -50,8 +53,9 @@ package struct Corpus: Sendable {
         try Data(text.utf8).write(to: file(of: decoder))
     }
 
-    /// Picks up to `countMax` items evenly across the list, since the smallest encodings are nearly
-    /// empty.
+    /// Picks up to `countMax` items at even intervals across the list.
+    ///
+    /// Taking the first items would give only the smallest encodings, which are nearly empty.
     private static func spread(_ list: [[UInt8]], _ countMax: Int) -> [[UInt8]] {
         let count = min(list.count, countMax)
         return (0..<count).map { list[$0 * list.count / count] }

@@ -4,7 +4,7 @@ package import Model
 
 /// Fakes the stored rows of a node that has joined and left, without running it.
 package enum PastVisitor {
-    /// The rows that visitor `number` leaves on each member's disk; `sponsor` issued the token.
+    /// The rows that each member stores for fake node `number`; `sponsor` issued its join token.
     package static func rows(
         _ number: Int, by token: JoinToken, sponsor: NodeKey, scheme: any SignatureScheme
     ) -> [DurableWrite] {

@@ -26,7 +26,7 @@ final class GossipBench {
     var originals: Set<PeerAddress> = []
     /// The nodes that stopped because they are duplicates.
     var stopped: Set<PeerAddress> = []
-    /// Every state that a node has seen a member in.
+    /// For each node, every state in which it has seen each member.
     var seen: [PeerAddress: [NodeID: Set<MembershipState>]] = [:]
     var random: SeededGenerator
     var loss = 0.0

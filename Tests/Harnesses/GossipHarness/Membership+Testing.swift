@@ -16,7 +16,7 @@ extension Membership {
         perform(actions) { _ in }
     }
 
-    /// The reminders that a probe without rumours would carry.
+    /// The accusations against recently dead members that a probe would carry if it had no rumours.
     mutating func drawReminders() -> [Rumour] {
         SuspicionRules.drawReminders(table: table, context: &context)
     }

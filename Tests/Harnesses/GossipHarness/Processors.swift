@@ -12,7 +12,8 @@ struct Processors {
         var kilobyte = Duration.zero
         /// The extra cost, at both ends, of the first frame between two machines.
         var handshake = Duration.zero
-        /// The extra cost of a member's change, which the daemon logs, stores and passes on.
+        /// The extra cost of a change in a member's state, which the daemon logs, stores and passes
+        /// on.
         var memberChange = Duration.zero
     }
 
@@ -22,7 +23,7 @@ struct Processors {
         var isTimerDue = false
         /// Whether the machine has a core, or waits for one.
         var isActive = false
-        /// CPU time that is charged with the next event.
+        /// Extra CPU time that is added to the cost of the machine's next event.
         var debt = Duration.zero
     }
 
@@ -37,7 +38,7 @@ struct Processors {
     private var connections: Set<[Int]> = []
     /// The CPU time of all machines together.
     private(set) var used = Duration.zero
-    /// How many datagrams found their socket full.
+    /// How many datagrams were dropped because the socket's buffer was full.
     private(set) var overflows = 0
 
     init(machines: Int, cores: Int, costs: Costs) {
@@ -70,7 +71,8 @@ struct Processors {
 
     mutating func charge(_ cost: Duration, to machine: Int) { queues[machine].debt += cost }
 
-    /// Gives an idle core to the longest-waiting machine; returns it with its event and the cost.
+    /// Gives an idle core to the longest-waiting machine; returns the machine, its next event and
+    /// that event's CPU cost.
     mutating func begin() -> (machine: Int, event: VirtualNetwork.Event, cost: Duration)? {
         guard idleCores > 0, !runnable.isEmpty else { return nil }
         idleCores -= 1

@@ -11,7 +11,7 @@ final class VirtualNetwork {
         /// The key of a pending rotation, stored beside the current key.
         var nextKey: NodeKey?
         var membership: Membership?
-        /// The key that the machine proves in stream handshakes.
+        /// The key with which the machine authenticates in stream handshakes.
         var streamKey: PublicKey?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
         /// Whether the process is frozen: it sends nothing, and incoming packets wait.
@@ -47,7 +47,7 @@ final class VirtualNetwork {
     enum Event {
         case packet([UInt8], from: Int, Channel)
         case wake
-        /// The machine has spent the CPU time for this event.
+        /// An event whose CPU time has been spent, so that it can now be delivered.
         indirect case handled(Event)
     }
 
@@ -73,7 +73,7 @@ final class VirtualNetwork {
     var machines: [Machine] = []
     var random: SeededGenerator
     var delayMax: Duration = .milliseconds(1)
-    /// The share of datagrams that are lost, and of stream frames.
+    /// The fraction of datagrams that are lost; `streamLoss` is the same for stream frames.
     var datagramLoss = 0.0
     var streamLoss = 0.0
     /// The share of datagrams that arrive twice.
@@ -276,8 +276,10 @@ final class VirtualNetwork {
         push(.packet(bytes, from: from, channel), to: to, at: due)
     }
 
-    /// Whether the daemon's stream handshake would pass this frame: the right node answers, and the
-    /// caller's key may send the frame.
+    /// Whether a real daemon's stream handshake would let this frame through.
+    ///
+    /// The node that answers must be the one that was dialed, and the sender's key must be allowed
+    /// to send the frame.
     private func isProven(_ bytes: [UInt8], _ from: Int, _ to: Int, called: NodeID) -> Bool {
         guard let caller = machines[from].membership, let key = machines[from].streamKey?.id,
             let answering = machines[to].membership, let answer = machines[to].streamKey?.id
@@ -321,7 +323,7 @@ final class VirtualNetwork {
         return duration
     }
 
-    /// Lets an event wait for its machine's CPU, and delivers it when its cost is paid.
+    /// Queues an event for its machine's CPU, and delivers it once its CPU time has been spent.
     private func process(_ due: Due) {
         if case .handled(let event) = due.event {
             deliver(event, to: due.to)
@@ -388,7 +390,8 @@ final class VirtualNetwork {
 
     /// Sends a message with a machine's stolen key, under that machine's last boot ID.
     ///
-    /// The machine itself should be silent by then, or the two would share their counters.
+    /// The machine itself should have stopped sending, or it and the thief would use the same
+    /// packet counters.
     func speak(
         as thief: Int, boot: BootID, to victim: Int, _ message: GossipMessage,
         via channel: Channel = .datagram
@@ -441,7 +444,7 @@ final class VirtualNetwork {
 
     /// Whether each of these machines sees exactly these machines alive.
     func allSee(_ numbers: some Collection<Int>) -> Bool {
-        // `run(for:until:)` asks after every event, so the cheap comparison comes first.
+        // `run(for:until:)` calls this after every event, so do the cheap comparison first.
         let count = numbers.count
         guard numbers.allSatisfy({ machines[$0].membership?.aliveCount == count }) else {
             return false

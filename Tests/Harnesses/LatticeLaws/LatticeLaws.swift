@@ -2,8 +2,8 @@ package import CRDT
 
 /// The laws of a join-semilattice, checked over seeded random values.
 ///
-/// A value is built from steps, so that a counterexample can be shrunk: steps are left out as long
-/// as the law stays broken. Rarely do more than a handful remain.
+/// Each value is built from a list of steps, so that a counterexample can be shrunk by dropping
+/// steps while the law still fails. Usually only a handful of steps remain.
 package struct LatticeLaws<Step, Value: Lattice & Equatable> {
     /// The laws, by name.
     package enum Law: String, CaseIterable {
@@ -17,7 +17,8 @@ package struct LatticeLaws<Step, Value: Lattice & Equatable> {
         case inflationary
         /// A join reports a change exactly when the value has grown.
         case truthful
-        /// Joining each step's own value, in any order and with repeats, equals applying all steps.
+        /// Joining the deltas of all steps, in any order and with repeats, gives the same value as
+        /// applying the steps.
         case deltas
     }
 

@@ -24,7 +24,7 @@ struct BenchRecord {
     var recoveriesRefused = 0
     /// Each machine's latest reason for refusing to force a new quorum.
     var recoveryRefusals: [Int: RecoveryRefusal] = [:]
-    /// The machines that met another generation's lock, and whether each switched to it.
+    /// For each machine that met a lock of another generation, whether it switched to that lock.
     var otherLocks: [Int: Bool] = [:]
     /// How often a leader has asked for the set of collected tasks.
     var collectedAsked = 0

@@ -4,7 +4,7 @@ import Model
 
 /// One machine: a clock, a disk, a daemon that may be down, and containers.
 final class Machine {
-    /// An ordered map per space, as nodes have one.
+    /// A disk with one ordered map per `DurableSpace`, like a real node's database.
     struct Disk {
         private var rows: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
 
@@ -63,7 +63,7 @@ final class Machine {
     var leaseUntil: Instant = .zero
     /// The latest lease end that the machine was given for each session.
     var promises: [SessionID: Instant] = [:]
-    /// The machine's member list; `unheardSince` has when each peer fell silent.
+    /// The machine's member list; `unheardSince` holds the time at which each peer fell silent.
     var memberList: [Int: LockMember] = [:]
     var unheardSince: [Int: Int64] = [:]
     var joined: Int64
@@ -94,7 +94,8 @@ final class Machine {
 }
 
 extension LockBench {
-    /// Updates each machine's member list; silence for `deathAfter` counts as death.
+    /// Updates each machine's member list, marking a peer as dead once it has been silent for
+    /// `deathAfter`.
     func look() {
         for number in machines.keys.sorted() {
             guard let machine = machines[number], machine.node != nil else { continue }

@@ -3,10 +3,12 @@ import Raft
 
 @testable import Lock
 
-/// The locks of a few machines on a virtual network, with virtual disks and drifting clocks.
+/// The lock components of a few machines on a virtual network, with virtual disks and drifting
+/// clocks.
 ///
-/// One thread, one seed. Containers outlive the daemon that started them, until the guard kills
-/// them at the lease's end. The invariants are checked at each effect.
+/// The bench is single-threaded, and its seed determines the run. Containers outlive the daemon
+/// that started them, until the guard kills them at the lease's end. The invariants are checked at
+/// each effect.
 final class LockBench {
     struct Wire {
         var from: Int
@@ -48,9 +50,11 @@ final class LockBench {
     var filter: ((Wire, LockMessage) -> LockMessage?)?
     /// Extra message delay for some directions.
     var detours: [Cut: Duration] = [:]
-    /// Which duplicate receives the messages for a node ID; by default the original.
+    /// Redirects the messages for a machine to one of its duplicates; by default the original gets
+    /// them.
     var mailboxes: [Int: Int] = [:]
-    /// Like `mailboxes`, but only for one sender's messages.
+    /// Redirects one sender's messages for a machine to one of its duplicates; overrides
+    /// `mailboxes`.
     var privateMail: [Cut: Int] = [:]
     /// Whether a copy of a voter's disk detects that it is a copy, as real nodes do.
     var knowsCopies = false
@@ -165,7 +169,8 @@ final class LockBench {
         machine.offset = Int64(random.next() % 1_000_000_000_000)
     }
 
-    /// A reboot adds this to the boot's value, so that no two machines share one.
+    /// How much a reboot adds to a machine's `boot`; large enough that no two machines get the same
+    /// value.
     private static let bootStep: UInt64 = 1_000
 
     func openSession(_ number: Int) {
@@ -334,7 +339,8 @@ final class LockBench {
     func step(_ number: Int, _ event: LockEvent) {
         guard let machine = machines[number], var node = machine.node else { return }
         history?.called(event, by: machine, at: now)
-        // Keep the node uniquely referenced, or every event would copy all of it.
+        // Keep the node uniquely referenced, or copy-on-write would copy all its state on every
+        // event.
         machine.node = nil
         var effects: [LockEffect] = []
         node.handle(event, at: machine.local(now)) { effects.append($0) }

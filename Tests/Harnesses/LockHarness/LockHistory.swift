@@ -10,7 +10,8 @@ struct LockHistory {
     private(set) var sessions: [SessionID: [TimedOperation<SessionObject.Operation>]] = [:]
     /// The positions in `tasks` of each machine's pending operations.
     private var waiting: [Int: [(task: TaskID, index: Int)]] = [:]
-    /// Each machine's claims that got `closed`, and whose `released` is still to come.
+    /// Each machine's claims for which the lock has emitted `closed`, but not yet the `released`
+    /// that follows.
     private var told: [Int: [ContainerID]] = [:]
     private var openings: [Int: (called: Int64, kept: [TaskID: FencingToken])] = [:]
     private var renewals: [Int: [(number: UInt64, session: SessionID, index: Int)]] = [:]
@@ -69,7 +70,7 @@ struct LockHistory {
                 told[number, default: []].append(ContainerID(task: task, token: own))
             }
         case .released(let task, let token):
-            // One answer yields `closed` and then `released`; count it only once.
+            // A single answer from the lock emits both `closed` and `released`; count it only once.
             let claim = ContainerID(task: task, token: token)
             if let place = told[number]?.firstIndex(of: claim) {
                 told[number]?.remove(at: place)

@@ -4,7 +4,8 @@ import Model
 
 /// The sequential model of one task's entry in the lock.
 struct TaskObject: SequentialObject {
-    /// The task's policies, which decide the state after a lost session.
+    /// Whether the task waits for a lost node; with `isLastAttempt`, this decides its state after a
+    /// lost session.
     let waits: Bool
     let isLastAttempt: Bool
 

@@ -1,13 +1,15 @@
 import Foundation
 package import Testing
 
-/// Admits the tests that use real processes, sockets or disks, by the number of cores.
+/// Limits how many tests with real processes, sockets or disks run at once, according to the number
+/// of cores.
 ///
-/// Swift Testing would start all at once. A test's cases run in turn, and its time limit counts from
-/// its admission.
+/// Swift Testing would start them all at once. A test's cases run one after another, and its time
+/// limit counts from when it is allowed to start.
 package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
     fileprivate static let slotsPerCore = 3
-    /// The most cores to count; more clusters would exhaust a stock kernel's inotify instances.
+    /// The most cores that are used; running more clusters at once would exhaust a stock kernel's
+    /// inotify instances.
     private static let coresMax = 4
 
     private static let slots: TestSlots = {
@@ -38,8 +40,10 @@ package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
         }
     }
 
-    /// Waits for the compute-only tests, which need no admission: while they hold all threads,
-    /// another test's connections would time out.
+    /// Waits until the compute-only tests, which this trait does not limit, have freed some
+    /// threads.
+    ///
+    /// While they occupy all threads, the connections of other tests would time out.
     private static func awaitFreeThreads() async throws {
         var promptCount = 0
         while promptCount < 20 {

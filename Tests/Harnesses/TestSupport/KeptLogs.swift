@@ -2,7 +2,9 @@ package import Foundation
 import Synchronization
 package import Testing
 
-/// The daemons' logs of one test; they stay if it fails, and each of its issues says where.
+/// The daemons' logs of one test.
+///
+/// They are kept if the test fails, and each recorded issue names their folder.
 package final class KeptLogs: Sendable {
     @TaskLocal private static var current: KeptLogs?
 
@@ -28,7 +30,7 @@ package final class KeptLogs: Sendable {
         return logs
     }
 
-    /// Runs a test, and removes the logs that it has copied unless it records an issue.
+    /// Runs a test, and afterwards removes its copied logs unless it has recorded an issue.
     package static func ifFailing(_ test: Test, _ body: @Sendable () async throws -> Void)
         async throws
     {

@@ -30,7 +30,8 @@ package enum Prerequisites {
     /// Why tests can't run containers as root; `nil` if they can.
     package static let containerObstacle = rootObstacle ?? nodeObstacle
 
-    /// Names the missing ones of these programs and absolute paths; `nil` if all are there.
+    /// A message that names which of these programs and absolute paths are missing; `nil` if none
+    /// is.
     ///
     /// A program must be in the system's own folders, where tasks see it too.
     package static func obstacle(lacking names: [String]) -> String? {

@@ -4,8 +4,8 @@ package import Testing
 extension Trait where Self == ConditionTrait {
     /// For a test that costs too much to run on every change; `Scripts/test --all` runs it.
     ///
-    /// `Scripts/test` decides with `MAGPIE_TEST_SLOW`. Without that, the test runs in an optimised
-    /// build, or if `--filter` chooses it.
+    /// `Scripts/test` turns such tests on or off with `MAGPIE_TEST_SLOW`. If that variable is
+    /// unset, they run in an optimised build, or if `--filter` selects them.
     package static var slow: Self {
         .enabled(if: runsSlowTests, "slow; run Scripts/test --all, or choose it with --filter")
     }

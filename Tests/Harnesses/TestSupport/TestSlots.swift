@@ -1,4 +1,4 @@
-/// Lets tests run as long as their shares add up to no more than a capacity.
+/// A weighted semaphore that lets tests run while the slots that they take fit within a capacity.
 package actor TestSlots {
     private struct Waiter {
         let share: Int
@@ -13,10 +13,11 @@ package actor TestSlots {
 
     package var waiterCount: Int { waiters.count }
 
-    /// Waits for a share.
+    /// Waits until `share` slots are free, and takes them.
     ///
-    /// Small shares go first, so no slot idles for a large one. Ties go by name, so the next test
-    /// of a serialized suite does not queue behind all others.
+    /// Small requests go first, so that no slot stays idle while a large request waits. Equal
+    /// requests are ordered by name, so that the next test of a serialized suite does not queue
+    /// behind all others.
     package func take(_ share: Int, for name: String) async {
         await withCheckedContinuation { admission in
             let place = waiters.firstIndex { ($0.share, $0.name) > (share, name) }
@@ -26,7 +27,7 @@ package actor TestSlots {
         }
     }
 
-    /// Returns a share, or adds to the capacity.
+    /// Frees `share` slots; also used to add to the capacity.
     package func give(_ share: Int) {
         free += share
         while let next = waiters.first, next.share <= free {

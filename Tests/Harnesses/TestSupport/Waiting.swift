@@ -26,7 +26,8 @@ package func eventually(
     }
 }
 
-/// Defines `await COMMAND…` for `sh`, which retries, and ends the script if it never succeeds.
+/// Defines the `sh` function `await COMMAND…`, which retries a command, and ends the script if it
+/// never succeeds.
 package let shellAwait = #"""
     await() {
         { await_flags=$-; set +x; } 2>/dev/null

@@ -28,7 +28,7 @@ enum ClusterDecoders {
         ByteDecoder(ResultMarks.self),
         ByteDecoder(ResultPage.self),
         ByteDecoder(RowPatch.self),
-        // A delta that can't be read is left out.
+        // Decoding skips unreadable deltas, so re-encoding may change the bytes.
         ByteDecoder(TableDeltas.self, .settled),
         ByteDecoder(TableMessage.self, .settled),
         // Parts that do not belong to a row are dropped on re-encoding.
@@ -51,7 +51,7 @@ enum ClusterDecoders {
             return skip.outcome.reason.bytes
         },
         ByteDecoder("Table.TableRow", .unwritten) { bytes in
-            // The row's key comes first, and has one of two sizes.
+            // Split the input into a row's key, which has 9 or 17 bytes, and its value.
             let size = min(bytes.first.map { $0 < 3 ? 9 : 17 } ?? 0, bytes.count)
             let row = DurableImage.Row(
                 key: Array(bytes[..<size]), value: Array(bytes[size...]))

@@ -78,7 +78,8 @@ enum ModelDecoders {
         ByteDecoder("Model.ChunkLog", .unwritten, chunkLog),
     ]
 
-    /// Checks that a log, read raw and as records, gives the same events wherever it is split.
+    /// Checks that a log gives the same events wherever it is split, both when read raw and when
+    /// read as records.
     private static func chunkLog(_ bytes: [UInt8]) throws -> [UInt8] {
         let framed = bytes.split(separator: 0).flatMap { ChunkLog.frame(Array($0)) }
         let stream = bytes + framed

@@ -6,8 +6,8 @@ import Model
 
 /// The decoders of untrusted bytes and text in `Runner`.
 ///
-/// Some read only from files, which are created in a temporary folder, below `TMPDIR` or in memory,
-/// and removed with it.
+/// Some can only read files. Their input goes into a temporary folder, below `TMPDIR` or in memory,
+/// which is removed afterwards.
 enum RunnerDecoders {
     static let all: [ByteDecoder] = [
         ByteDecoder("Runner.CDISpec", .unwritten) { bytes in
@@ -58,7 +58,8 @@ enum RunnerDecoders {
             return []
         },
         ByteDecoder("Runner.UserLookup", .unwritten) { bytes in
-            // Use the text as both passwd and group, and its first line as the user name.
+            // Use the text as both the passwd and the group file, and its first line as the user
+            // name.
             let text = String(decoding: bytes, as: UTF8.self)
             let wanted = text.prefix { $0 != "\n" }.prefix(64)
             _ = try UserLookup(passwd: text, group: text).find(String(wanted))
@@ -125,7 +126,7 @@ enum RunnerDecoders {
         var limits = ImageLimits()
         limits.unpackedSizeBytesMax = 1 << 20
         var unpacker = try LayerUnpacker(root: "\(folder.path)/root", limits: limits)
-        // Apply the layer twice, since an upper layer can also delete files.
+        // Apply the layer twice, so that the second pass has files to overwrite and delete.
         for _ in 0..<2 {
             var tar = TarReader(try stream(of: bytes, in: folder), needsEnd: false)
             try unpacker.apply(&tar)
