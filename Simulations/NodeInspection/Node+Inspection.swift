@@ -17,7 +17,8 @@ extension Node {
     /// The last entry of the lock's log that this node has applied, 0 when it has none.
     package var lockAppliedIndex: UInt64 { lock.appliedIndex }
 
-    /// The lock's replicated table and how far it is applied: equal bytes for equal indices.
+    /// The lock's encoded table and its applied log index; nodes at the same index have the same
+    /// bytes.
     package var lockState: (appliedIndex: UInt64, bytes: [UInt8]) {
         (lock.appliedIndex, lock.tableBytes)
     }
@@ -71,7 +72,7 @@ extension TaskTable {
 }
 
 extension LockMember {
-    /// What the choice of voters needs to know of a member.
+    /// Extracts the facts about a member that are needed to choose voters.
     package init(_ member: MemberInfo) {
         self.init(
             member.id, member.state, since: member.stateSince, labels: member.metadata.labels)

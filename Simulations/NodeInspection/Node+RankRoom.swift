@@ -6,9 +6,11 @@ package import Model
 @testable import Table
 
 extension Node {
-    /// A task with a pending claim request, although too few nodes have room for its ranks.
+    /// Finds a multi-node task that this node asks to claim although too few nodes have room for
+    /// it.
     ///
-    /// It recounts the table independently of the plan, and counts preemptible tasks' room as free.
+    /// Free room is recounted from the table, independently of the scheduler's plan. The resources
+    /// of preemptible tasks count as free.
     package var askedWithoutRoom: TaskID? {
         let (scheduler, table) = (dispatcher.scheduler, replica.table)
         return scheduler.stealer.askedTasks.compactMap(table.record).first { task in

@@ -15,7 +15,8 @@ extension RunningNode {
     /// The node's replica of the lock.
     package var lockReplica: LockAudit { ask { LockAudit($0.lock) } }
 
-    /// What each submitter's tasks reserve: as the scheduler has kept it, and by a recount of the table.
+    /// What each submitter's tasks reserve: the scheduler's running totals, and a recount from the
+    /// table.
     package var reservationsBySubmitter: (kept: [String: Resources], recounted: [String: Resources])
     {
         ask { node in
@@ -40,7 +41,7 @@ extension RunningNode {
         }
     }
 
-    /// How many collected tasks the task table remembers by their IDs; the lock remembers as many.
+    /// How many IDs of collected tasks the task table remembers; the lock keeps the same number.
     package var recentlyCollectedCount: Int { ask { $0.table.collectedTasks.count } }
 
     /// The sequence numbers of one origin's submissions that the task table has collected.

@@ -33,7 +33,8 @@ package enum GossipInspection {
         return number
     }
 
-    /// The message kinds of a probe, and of the challenge that answers a joiner's first packets.
+    /// The kind bytes of a ping, and of the challenge with which a member answers a joiner's first
+    /// packets.
     package static let (pingKind, challengeKind) = (
         GossipMessage.Kind.ping.rawValue, GossipMessage.Kind.challenge.rawValue
     )

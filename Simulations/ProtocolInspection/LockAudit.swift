@@ -24,9 +24,9 @@ package struct LockAudit {
         log = lock.log
     }
 
-    /// The closes made by applied entries after `index`, and perhaps earlier ones.
+    /// The task closes that were applied after log index `index`, sorted by task ID.
     ///
-    /// They are sorted by task ID.
+    /// The result may also include earlier closes.
     package func closes(after index: UInt64) -> [CommittedClose] {
         let tasks = tasksClosed(after: index) ?? Array(log.table.entries.keys)
         return tasks.sorted().compactMap { task in
@@ -43,7 +43,7 @@ package struct LockAudit {
         }
     }
 
-    /// How many intervals the collected submission dots of all origins take.
+    /// How many intervals the lock needs to store the dots of all collected tasks.
     package var collectedIntervalCount: Int { log.table.collected.count }
 
     /// The tasks that entries after `index` may have closed; `nil` if that could be any task.
@@ -58,7 +58,7 @@ package struct LockAudit {
                 switch operation {
                 case .close(let task, _, _, _): tasks.append(task)
                 case .drop(let claim, _): tasks.append(claim.task)
-                // Ending a session can close any of its tasks as lost.
+                // These operations can end a session, which can close any of its tasks as lost.
                 case .openSession, .expireSession, .forget, .endRecovery, .changeRing: return nil
                 default: continue
                 }

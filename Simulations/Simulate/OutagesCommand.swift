@@ -1,7 +1,7 @@
 import ArgumentParser
 import SimulationHarness
 
-/// `simulate outages`: what each partition policy costs jobs of minutes to days.
+/// `simulate outages`: measures what each partition policy costs jobs that run for minutes to days.
 struct OutagesCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "outages",

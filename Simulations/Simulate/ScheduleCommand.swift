@@ -1,7 +1,8 @@
 import ArgumentParser
 import SimulationHarness
 
-/// `simulate schedule`: a per-minute schedule over a long time, and what it leaves behind.
+/// `simulate schedule`: runs a per-minute schedule for a long time, and measures the state that
+/// nodes keep.
 struct ScheduleCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "schedule",

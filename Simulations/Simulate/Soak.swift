@@ -12,7 +12,9 @@ struct Soak {
     /// Called with the tally after each batch.
     var progress: ((Tally) -> Void)?
 
-    /// Seeds per batch; the soak stops only between batches, when all lower seeds are done.
+    /// The number of seeds per batch.
+    ///
+    /// A soak stops only between batches, so that no seed below a failing one is left untested.
     private static let lotSize = 64
 
     /// Runs all seeds; prints each one that fails, with its replay command.

@@ -1,7 +1,7 @@
 import ArgumentParser
 import SimulationHarness
 
-/// `simulate swim`: the production membership of many nodes beside SWIM's theory.
+/// `simulate swim`: compares the production membership protocol, on many nodes, with SWIM's theory.
 struct SwimCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "swim",

@@ -24,8 +24,8 @@ package struct JoinOperation: Sendable {
 
     /// Handles this node's admission.
     ///
-    /// The reply waits until the membership rows are on disk, by queuing an empty write behind
-    /// them. The node and its peers may know each other before that.
+    /// An empty write is queued behind the membership rows, so that the reply waits until they are
+    /// on disk. Peers may know the node before that.
     mutating func succeeded() -> [Action] {
         request.take().map { [.persist([], for: .membership($0))] } ?? []
     }

@@ -90,7 +90,7 @@ package struct KeyRotation: Sendable {
         .persist(membership.keyRows, for: .key(key))
     }
 
-    /// Retries a refused write: until it succeeds, streams present the old key, which peers reject.
+    /// Retries a failed key write; until it succeeds, peers reject the streams' old key.
     package static func saveFailed(_ key: PublicKey, at now: Instant) -> [Action] {
         [.timer(.admin(.keySaveDue(key)), due: now + saveRetryInterval)]
     }

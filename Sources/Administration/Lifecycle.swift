@@ -35,8 +35,8 @@ package struct Lifecycle: Sendable {
         case voteTransfer(RequestID)
     }
 
-    /// How long a leaving node without claims waits for peers to replicate its tasks, and for the
-    /// lock to report which tasks wait for it.
+    /// How long a leaving node waits for peers to copy its tasks, and for the lock to list the
+    /// tasks that wait for it; counted once it has no claims.
     static let handoverWait = BlobTiming.handoverWait
 
     private let name: String
@@ -54,7 +54,7 @@ package struct Lifecycle: Sendable {
     private var isBootstrapping: Bool
     /// Whether the handover is done, and the node has asked to leave the lock's voters.
     package private(set) var hasHandedOver = false
-    /// Whether the lock may hold claims for this leaving node that only a new session releases.
+    /// Whether this leaving node must open a new session to release a lost session's claims.
     private var needsFinalSession = false
 
     /// Begins in the phase `starting`.
@@ -63,7 +63,7 @@ package struct Lifecycle: Sendable {
         at now: Instant
     ) {
         name = configuration.name
-        // The node that takes the vote may itself be replaced once, after twice `replaceAfter`.
+        // Allow `replaceAfter` * 2 for an unresponsive successor to time out, then try another.
         voteTransferWait = max(configuration.lock.replaceAfter * 3, Lifecycle.handoverWait)
         started = now
         drain = Drain(configuration, restored: restored)
@@ -123,11 +123,11 @@ package struct Lifecycle: Sendable {
         }
     }
 
-    /// Notes the loss of the lock session; a leaving node may need one more.
+    /// Notes the loss of the lock session; a leaving node may need a new one.
     ///
-    /// Lease-bound tasks are freed when the lease expires. Others would wait for ever, since the
-    /// lock accepts no release from an ended session. Only the lock knows which claims that session
-    /// held, because a grant may have been lost in transit.
+    /// An ended session can't release claims, so tasks not bound to the lease would wait for ever.
+    /// Only the lock knows those claims, as a grant may have been lost in transit. A new session
+    /// releases them all.
     package mutating func sessionLost(_ table: TaskTable) {
         if isHandingOver { needsFinalSession = table.hasTaskThatWaits }
     }
@@ -222,7 +222,7 @@ package struct Lifecycle: Sendable {
             let refusal = hasOnlyCopies ? Lifecycle.onlyCopies(count) : Lifecycle.noQuorum
             return [.abortLeave, .refuse(request, refusal)]
         case .voteTransfer(let request):
-            // The possible successors are unreachable, or their disks have lost the lock's log.
+            // No node took over the vote: the candidates are unreachable, or lost the lock's log.
             guard phase == .leaving(request), hasHandedOver, !lock.hasLeftVoters else { return [] }
             hasHandedOver = false
             return [.lock(.stay), .abortLeave, .refuse(request, Lifecycle.noSuccessor)]
@@ -302,7 +302,7 @@ package struct Lifecycle: Sendable {
 
     /// Stops the node, because writing its membership rows failed.
     ///
-    /// Later writes would belong to no member. The next start begins afresh.
+    /// Without them, later writes are useless. The next start is a clean one.
     package mutating func membershipNotSaved(_ cause: String, for request: RequestID?) -> [Action] {
         phase = .halted
         let text =

@@ -39,7 +39,7 @@ public struct Dot: Hashable, Comparable, Sendable {
 
 /// A set of dots, kept as intervals per origin; adjacent intervals merge.
 ///
-/// As a causal context it is only a transfer cache: it shows what need not be resent, and never
+/// As a causal context, it only shows what need not be resent. Unlike in other CRDTs, it never
 /// implies a deletion.
 package struct DotSet: Lattice, Sendable {
     /// The intervals by origin; no entry is empty.

@@ -12,9 +12,9 @@ public enum Fingerprint {
         return mixed ^ (mixed >> 31)
     }
 
-    /// One word's contribution to a multi-word fingerprint, given its position.
+    /// The hash of a word and its position; a multi-word fingerprint is the sum of these.
     ///
-    /// Contributions are summed, so each is computed alone. An absent word differs from zero.
+    /// A word of 0 still contributes, so it differs from an absent word.
     @inlinable
     public static func part(_ place: UInt64, _ word: UInt64) -> UInt64 {
         mix(word &+ place &* 0x9E37_79B9_7F4A_7C15)

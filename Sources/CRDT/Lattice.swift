@@ -80,7 +80,7 @@ public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
         kept.lastIndex(where: isWanted)
     }
 
-    /// Mutates a value in place; like a join, `body` must keep the key and never shrink it.
+    /// Mutates a value in place; like a join, `body` may only grow it, and must keep its key.
     @inlinable
     public mutating func grow<Result>(at index: Int, _ body: (inout Value) -> Result) -> Result {
         body(&kept[index])

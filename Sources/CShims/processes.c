@@ -54,8 +54,8 @@ static void reset_signals(enum magpie_ignored ignored) {
         bool is_kept_out = ignored == magpie_ignores_terminating &&
                            (number == SIGINT || number == SIGQUIT || number == SIGHUP || number == SIGTERM);
         if (is_kept_out || (was_ignored && ignored == magpie_ignores_as_caller)) signal(number, SIG_IGN);
-        // Also block the signal, as ssh sets handlers on a shared connection. Still ignore it, as a
-        // shell may clear the mask.
+        // Both ignore and block the signal: ssh may install a handler when it shares a connection,
+        // and a shell may clear the mask.
         if (is_kept_out) sigaddset(&mask, number);
     }
     sigprocmask(SIG_SETMASK, &mask, NULL);
@@ -126,7 +126,7 @@ int magpie_catch_signals(const int *numbers, size_t count) {
         sigaction(numbers[index], &action, NULL);
         sigaddset(&set, numbers[index]);
     }
-    // Dispatch's threads block all signals.
+    // Unblock them here, since Dispatch's threads block all signals.
     pthread_sigmask(SIG_UNBLOCK, &set, NULL);
     return caught[0];
 }

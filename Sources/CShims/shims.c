@@ -354,7 +354,7 @@ int magpie_sync_filesystem(int descriptor) { return syncfs(descriptor); }
 int magpie_rename_new(int directory, const char *from, const char *to) {
     if (renameat2(directory, from, directory, to, RENAME_NOREPLACE) == 0) return 0;
     if (errno != EINVAL && errno != ENOSYS) return -1;
-    // NFS lacks the flag, and some FUSE file systems lack hard links as well.
+    // NFS lacks RENAME_NOREPLACE, so use a hard link. Some FUSE file systems lack both.
     if (linkat(directory, from, directory, to, 0) == 0) return unlinkat(directory, from, 0);
     struct stat status;
     if (fstatat(directory, to, &status, AT_SYMLINK_NOFOLLOW) == 0) {
@@ -422,7 +422,8 @@ int magpie_raise_thread_priority(int steps) {
     // On Linux all of these calls concern the calling thread alone.
     struct sched_param parameters;
     int policy = sched_getscheduler(0), before = getpriority(PRIO_PROCESS, 0);
-    // Keep a positive nice value: a fork resets only negative ones, so children would lose it.
+    // Leave a positive nice value alone: a fork resets only negative ones, so children would
+    // inherit the change.
     if (before > 0) return 0;
     if (policy < 0 || sched_getparam(0, &parameters) != 0 ||
         sched_setscheduler(0, policy | SCHED_RESET_ON_FORK, &parameters) != 0)

@@ -20,8 +20,8 @@ enum {
     // A line longer than this is flushed before the next record.
     records_size_max = 4096,
     record_size_max = 160,
-    // A killed chunk writes no final summary, so one is written after every this many bytes. Other
-    // nodes keep the last 64 KiB of a log.
+    // Log bytes between summaries, as a killed chunk writes no final one. Other nodes keep only a
+    // log's last 64 KiB.
     summary_distance_min = 32 << 10,
     // Large summaries are written less often, so that they fill at most 1/16 of the log.
     summary_share = 16,

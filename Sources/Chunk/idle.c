@@ -1,4 +1,4 @@
-// The main process of a rank in which a launcher starts processes.
+// The idle main process of a rank whose work is started by a launcher.
 //
 // It has no children. The first process of the container's PID namespace reaps all orphans.
 #define _GNU_SOURCE
@@ -16,7 +16,8 @@ int run_idle(int stop_signal) {
     // Wait for the daemon's signal: a sender outside the container has PID 0.
     siginfo_t received;
     while (sigwaitinfo(&all, &received) != stop_signal || received.si_pid != 0) {}
-    // The parent must be the monitor (PID 0 in here), or kill(-1) could hit the whole machine.
+    // Go on only if the parent is the monitor (PID 0 in a container). Outside a container, kill(-1)
+    // could hit the whole machine.
     if (getppid() != 0) return 0;
     // The container ends with this process, so give the other processes their grace period.
     kill(-1, stop_signal);

@@ -21,10 +21,10 @@
 
 #include "system.h"
 
-// Processes count as working if they are busy for over a tenth of a window.
+// Leftover processes count as working if busy for over a tenth of a 200 ms window.
 enum { window_ms = 200, busy_share = 10 };
 
-// How long a filter may take for its first read, and for its work after the last one.
+// How long a pipe's reader may take before its first read, and after its last.
 enum { filter_pause_ms = 2000 };
 
 // How many open files are noted at a stop.
@@ -82,13 +82,14 @@ struct leftovers watch_leftovers(uint64_t grace_ms) {
     return (struct leftovers){.deadline = now + grace_ms, .window_start = now, .ticks = UINT64_MAX};
 }
 
-// On a loaded machine a runnable process may get little CPU time, so its state counts too.
+// Whether leftovers were busy. Being runnable counts too, as a loaded machine gives little CPU
+// time.
 static bool is_window_busy(const struct leftovers *leftovers) {
     uint64_t used_ms = leftovers->used_ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
     return used_ms * busy_share > window_ms || leftovers->busy_count * busy_share > leftovers->look_count;
 }
 
-// Leftover processes may be blocked on the log's full pipes.
+// Whether the log's pipes hold unread output; leftover processes may be blocked on them.
 static bool is_output_unread(void) {
     int output = 0, errors = 0;
     ioctl(STDOUT_FILENO, FIONREAD, &output);
@@ -109,7 +110,7 @@ static int unread_input_size(const struct process *process) {
     return unread;
 }
 
-// A filter such as `> >(while read ...)` may mostly sleep while it works through its pipe.
+// Whether a filter such as `> >(while read ...)` still reads its pipe, even if it mostly sleeps.
 static bool is_filtering(struct leftovers *leftovers, int unread_size, uint64_t now) {
     if (unread_size != leftovers->unread_size) leftovers->read_at = now;
     if (unread_size < leftovers->unread_size) leftovers->has_read = true;

@@ -18,7 +18,7 @@ struct leftovers {
     bool has_read;
 };
 
-// Call this first, so that unread task input is not taken for a leftover's pending work.
+// Call this first, so that unread task input is not mistaken for a leftover process's work.
 void remember_task_input(void);
 
 // Starts waiting for leftover processes, after the program was reaped.

@@ -75,10 +75,10 @@ static void handle_signals(struct member *member) {
     if (member != NULL) reap(member);
     for (int index = 0; index < size / (ssize_t)sizeof *received; index++) {
         int number = (int)received[index].ssi_signo;
-        // The daemon is outside the container, so its PID reads 0. Ignore signals from members.
+        // Ignore signals from members. The daemon is outside the container, so its PID reads as 0.
         pid_t sender = (pid_t)received[index].ssi_pid;
         if (sender != 0 && sender != getppid()) continue;
-        // The daemon reports that the node is out of memory. Users' signals are never queued.
+        // A queued SIGURG is the daemon's out-of-memory report; users' signals are not queued.
         if (number == SIGURG && received[index].ssi_code == SI_QUEUE) {
             if (member == NULL || member->code >= 0) continue;
             kill(-member->process, SIGKILL);
@@ -91,7 +91,7 @@ static void handle_signals(struct member *member) {
         kill(member->process, number);
         if (number != settings.stop_signal) continue;
         if (member->cause == cause_exited) member->cause = cause_stopped;
-        // Log now: the whole container is killed if the member outlasts the grace period.
+        // Log the summary now: the container is killed if the member outlasts the grace period.
         log_summary();
     }
 }
@@ -99,7 +99,7 @@ static void handle_signals(struct member *member) {
 // Sends the signals that the member's timeout calls for; returns when the next one is due.
 static uint64_t enforce_timeout(struct member *member) {
     uint64_t now = now_ms();
-    // The member may have ended in time while this process was blocked on the log.
+    // Reap first: the member may have exited in time while this process was blocked on the log.
     if (now >= member->stop_at) reap(member);
     if (member->code >= 0) return now;
     if (now >= member->stop_at) {
@@ -145,14 +145,14 @@ static void wait_for_leftovers(struct member *member) {
     note_writer(&leftovers);
 }
 
-// Each member gets new pipes, so that an earlier member's processes can't write into its output.
+// Makes new pipes, so that an earlier member's processes can't write into this one's output.
 //
-// This process holds the writing ends too, so that the member's exit wakes it only once.
+// This process keeps the write ends open, so that the member's exit wakes it only once.
 static void open_pipes(struct member *member) {
     for (int which = 0; which < 2; which++) {
         if (pipe2(member->pipes[which], O_CLOEXEC) != 0) die("create a pipe");
         fcntl(member->pipes[which][0], F_SETFL, O_NONBLOCK);
-        // A member that changes its user can still open /dev/stdout.
+        // Let a member that changes its user still open /dev/stdout.
         fchmod(member->pipes[which][1], 0666);
     }
 }
@@ -210,7 +210,8 @@ static int run_members(char **command) {
         has_results = has_results || result == result_found;
         if (is_success && result == result_none) idle_members[idle_count++] = index;
     }
-    // If no member has results, they may be behind a symlink, so leave the check to the runner.
+    // Report members without results only if another had some. Otherwise the results may be behind
+    // a symlink, which the runner checks.
     for (int place = 0; has_results && place < idle_count; place++) note_no_result(idle_members[place]);
     log_overwrites();
     log_summary();

@@ -27,7 +27,7 @@ static bool has_entries;
 // In version 4: the command, and those of its words that were read from the file.
 static char **words, **own_words;
 static size_t word_count;
-// The environment points at these, so a new member allocates nothing.
+// The environment points at these buffers, so starting a member allocates nothing.
 static char index_setting[sizeof INDEX_PREFIX + number_size_max] = INDEX_PREFIX;
 static char *const index_text = index_setting + sizeof INDEX_PREFIX - 1;
 static char entry_setting[sizeof ENTRY_PREFIX + entry_size_max];

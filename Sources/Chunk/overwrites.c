@@ -18,15 +18,15 @@
 #include "frames.h"
 
 enum {
-    // Files are not watched once the table is three quarters full, or deeper than `depth_max`.
+    // The file table's size. Files are ignored once it is 3/4 full, or if deeper than `depth_max`.
     slot_count = 1 << 14,
     file_count_max = slot_count / 4 * 3,
     depth_max = 32,
     // The bytes compared at each end of a file.
     sample_size = 32 << 10,
-    // The same number as `ChunkLog.overwrittenMax`.
+    // Must equal `ChunkLog.overwrittenMax`.
     found_count_max = 64,
-    // The time budget for walks: this allowance, plus this fraction of the chunk's time.
+    // The time budget for walks is `allowance_ns` plus 1/`time_share` of the chunk's run time.
     allowance_ns = 100 * 1000 * 1000,
     time_share = 10,
 };
@@ -48,7 +48,7 @@ static char **patterns;
 static enum result result;
 static dev_t device;
 static char path[PATH_MAX];
-// Times by the clock used for file timestamps. Input files predate the watch.
+// Read from the clock of file timestamps. Input files are older than `watch_began_ns`.
 static int64_t watch_began_ns, last_walk_began_ns;
 static int64_t spent_ns;
 
@@ -83,7 +83,8 @@ static bool has_lost_content(const struct file *file, int descriptor, const stru
     return (is_rewritten && file->size > 2 * sample_size) || sample(descriptor, file->size) != file->sample_hash;
 }
 
-// Counts the changed file at `path` as a result if a pattern matches; a -wal file always counts.
+// Counts the changed file at `path` as a result if a pattern matches; SQLite's -wal files always
+// do.
 static void count_as_result(void) {
     char *journal = strrchr(path, '-');
     if (result == result_none && journal != NULL && strcmp(journal, "-wal") == 0) result = result_found;
@@ -98,7 +99,7 @@ static void compare(int parent, const char *name, const struct stat *status) {
     struct file *file = &files[slot];
     bool is_known = file->path_hash != 0;
     int64_t changed_ns = nanoseconds(status->st_ctim);
-    // A change in the same clock tick as the last walk may not have changed the ctime.
+    // A file changed in the same clock tick as the last walk may keep its ctime, so recheck it.
     bool is_unchanged = changed_ns == file->changed_ns && changed_ns < last_walk_began_ns;
     bool is_followed = is_known ? !file->is_overwritten : file_count < file_count_max;
     if (is_followed ? changed_ns != file->changed_ns || status->st_size != file->size : changed_ns >= last_walk_began_ns)

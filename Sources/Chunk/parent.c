@@ -44,7 +44,7 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
     sighandler_t on_child = signal(SIGCHLD, SIG_DFL);
-    // When a Slurm job signals all its processes, it skips this name, in older clients too.
+    // Slurm jobs skip processes of this name when they signal all, in older clients too.
     prctl(PR_SET_NAME, "magpie-idle");
     pid_t child = fork();
     // If the fork fails, the program replaces this process.
@@ -65,7 +65,7 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
         siginfo_t received;
         if (sigwaitinfo(&all, &received) < 0) continue;
         is_stopped = is_stopped || is_stop(&received);
-        // Forward the signal: the daemon has not found the child yet.
+        // The daemon signals this process only until it has found the child, so forward that.
         if (received.si_code == SI_USER && received.si_pid == 0) kill(child, received.si_signo);
     }
     if (WIFSIGNALED(status)) return 128 + WTERMSIG(status);

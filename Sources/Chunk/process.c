@@ -16,8 +16,8 @@
 
 #include "system.h"
 
-// When memory runs out, the kernel must pick a member and not this process, even a member that is
-// smaller. The runner's `BundleWriter.memberOOMScoreLead` is the same number.
+// Members get a higher OOM score, so that the kernel kills even a small member before this process.
+// The lead equals `BundleWriter.memberOOMScoreLead`.
 enum { oom_score_lead = 100, oom_score_max = 1000 };
 
 static const char oom_score_path[] = "/proc/self/oom_score_adj";
@@ -151,6 +151,6 @@ bool has_live_children(void) {
 void end_leftovers(pid_t group) {
     if (!has_live_children()) return;
     kill(-group, SIGKILL);
-    // Each kill may orphan more processes. An unkillable process ends with the container.
+    // Repeat, as each kill may orphan more processes. Unkillable ones end with the container.
     while (has_live_children() && kill_children()) waitpid(-1, NULL, __WALL);
 }

@@ -41,7 +41,7 @@ static void connect_to_daemon(void) {
     }
 }
 
-// Send errors are ignored: the daemon has then sent its reason, which is read later.
+// Send errors are ignored: the daemon has then sent an error message, which is read later.
 static void send_word(const char *word, char end) {
     size_t left = strlen(word);
     for (ssize_t sent; left > 0 && (sent = send(connection, word, left, MSG_NOSIGNAL)) > 0; word += sent)
@@ -113,7 +113,7 @@ static int relay(bool has_input) {
 }
 
 int run_remote_shell(char **arguments) {
-    // The socket must not take the number of a closed standard stream.
+    // Open /dev/null on closed standard streams, so that the socket can't take their numbers.
     for (int stream = 0; stream <= STDERR_FILENO; stream++)
         if (fcntl(stream, F_GETFD) < 0 && open("/dev/null", O_RDWR) < 0) return own_failure;
     bool has_input = arguments[0] == NULL || strcmp(arguments[0], "-n") != 0;

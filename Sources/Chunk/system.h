@@ -1,4 +1,4 @@
-// The clock, small files, the count of kills for lack of memory, and fatal errors.
+// The clock, small files, the count of OOM kills, and fatal errors.
 #pragma once
 #include <stddef.h>
 #include <stdint.h>
@@ -9,7 +9,7 @@ uint64_t now_ms(void);
 // Reads the start of a file as text, which is empty if there is no such file.
 void read_text(const char *path, char *text, size_t size);
 
-// How many processes of the container the kernel has killed for lack of memory; 0 without a cgroup.
+// How many of the container's processes the OOM killer has killed; 0 without a cgroup.
 uint64_t memory_kill_count(void);
 
 // Reports `errno`, and exits with 125.

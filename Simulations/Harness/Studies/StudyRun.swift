@@ -12,13 +12,15 @@ package struct StudyRun: Sendable {
         package var user: Int
         /// What it reserves on each of its nodes.
         package var demand: Resources
-        /// On how many nodes it runs at once; its last rank then counts for `started` and `ended`.
+        /// On how many nodes the task runs at once.
+        ///
+        /// With several nodes, `started` and `ended` are the latest start and end among its ranks.
         package var nodeCount: Int
         /// When it was submitted.
         package var submitted: Int64
         /// How long it runs on a machine of speed 1.
         package var service: Int64
-        /// How long it may run, which is all that schedulers know of its run time.
+        /// The task's time limit; schedulers know nothing else about its run time.
         package var timeout: Int64?
         /// The data set that its node must have, if any.
         package var data: DataSet?
@@ -49,7 +51,9 @@ package struct StudyRun: Sendable {
         var number: Int
         /// Its size.
         var sizeBytes: UInt64
-        /// The nodes that have it from the start; its tasks are submitted to the first.
+        /// The nodes that store the data set from the start.
+        ///
+        /// Tasks that need the data set are submitted to the first of these nodes.
         var homes: [Int]
     }
 
@@ -87,7 +91,7 @@ package struct StudyRun: Sendable {
         package var bytes = 0
         /// Simulated events.
         package var events = 0
-        /// Whether packets were counted; if not, their measures are omitted.
+        /// Whether packets were counted; if not, the results omit the measures of network traffic.
         package var countsMessages = true
 
         /// Makes zero costs.
@@ -130,16 +134,20 @@ package struct StudyRun: Sendable {
     package var tasks: [Task]
     /// All executions, in the order of their ends.
     package var spans: [Span] = []
-    /// When ranks held their room without a program: from each claim to its start or its release.
+    /// The periods in which a rank reserved resources but ran no program.
+    ///
+    /// Each lasts from the rank's claim until the rank starts or the claim is released.
     package var holds: [Span] = []
-    /// How often a task gave up the ranks that it had gathered, in the whole run.
+    /// How often, in the whole run, a multi-node task gave up its ranks' claims before it started.
     package var abandonedCount = 0
     /// The executions that were stopped to make room, in the order of their stops.
     package var preemptions: [Preemption] = []
     /// The periods in which nodes were down.
     package var absences: [Absence] = []
-    /// From the first incident's start to the last one's end, if there are any; for an endless
-    /// incident, only the start counts.
+    /// The period from the first incident's start to the last incident's end; `nil` without
+    /// incidents.
+    ///
+    /// An incident that never ends contributes only its start time.
     package var disturbance: ClosedRange<Int64>?
     /// How long each task would have waited in one central queue.
     package var fairWaits: [Int64] = []
@@ -176,7 +184,7 @@ package struct StudyRun: Sendable {
 }
 
 extension StudyRun {
-    /// The machines and tasks of a study, to which nothing has happened yet.
+    /// Makes a run with a study's machines and tasks, in which nothing has happened yet.
     init(_ study: FairnessStudy, _ workload: Workload) {
         let last = workload.lastSubmission
         self.init(

@@ -7,7 +7,7 @@ package struct StudyTrial: Sendable {
     package var cell: Int
     /// What is run.
     package var study: FairnessStudy
-    /// A digest of the recorded tasks, if there are some.
+    /// A digest of the recorded workload that the trial replays, if it replays one.
     package var trace: UInt64
 
     /// The key that identifies this run's stored result.
@@ -48,8 +48,9 @@ extension StudyTrial {
                 withSpans: withSpans))
     }
 
-    /// A digest of a few small runs, which changes when a change to the core, the harness or a
-    /// measure affects their results.
+    /// A digest of the results of a few small runs, used to detect stale stored results.
+    ///
+    /// It changes when an edit to the core, the harness or a measure affects those results.
     package static var behaviour: UInt64 {
         let report = World.run(Scenario(seed: 1, nodeCount: 3, taskCount: 20))
         var words = ["\(SoftwareVersion.text)", "\(report.traceHash)"]
@@ -63,10 +64,10 @@ extension StudyTrial {
         return Digest.of(Array(words.joined(separator: "\n").utf8))
     }
 
-    /// A tiny study that exercises the same code as this trial: the same scheduler, fidelity,
-    /// arrival and run time shapes, users and kinds of incidents.
+    /// A tiny study that exercises the same code as this trial.
     ///
-    /// It has enough nodes for changes to be pushed down a tree.
+    /// It keeps the trial's scheduler, fidelity, distributions of arrivals and run times, users and
+    /// kinds of incidents. It has enough nodes that table updates are relayed over several hops.
     package var probe: FairnessStudy {
         var probe = FairnessStudy(seed: 1, nodeCount: 12, taskCount: 60, load: 0.7)
         probe.policy = study.policy
@@ -75,7 +76,8 @@ extension StudyTrial {
         probe.service = study.service
         (probe.dataSetCount, probe.dataSetSize) = (min(study.dataSetCount, 6), study.dataSetSize)
         if study.users.count > 1 {
-            // The order of users matters only with a backlog.
+            // Overload the cluster, since the order in which users are served matters only when
+            // tasks queue.
             probe.users = study.users.map { user in
                 var user = user
                 (user.cpus, user.memory, user.meanService) = (0, ByteCount(0), .zero)
@@ -90,7 +92,8 @@ extension StudyTrial {
         if study.probeScale > 1 || study.timeoutFactor > 0
             || study.users.contains(where: \.isPreemptible), study.incidents.isEmpty
         {
-            // Room is kept, and tasks are preempted, only among long tasks of several sizes.
+            // Use long tasks of several sizes, since only those make nodes keep room or preempt
+            // tasks.
             (probe.coresPerNode, probe.cpus, probe.load) = (2, [1, 1, 2], 2)
             (probe.meanService, probe.probeScale) = (.seconds(600), FairnessStudy.probeScaleMax)
             probe.timeoutFactor = probe.fidelity == .whole ? 3 : 0
@@ -104,13 +107,13 @@ extension StudyTrial {
         return probe
     }
 
-    /// The probe's parameters as text; trials with equal probes have the same name.
+    /// The parameters of the `probe` study as text, which is equal for trials with equal probes.
     package var probeName: String {
         let probe = probe
         return FairnessStudy.parameters.map { $0.text(probe) }.joined(separator: "\n")
     }
 
-    /// A digest of the probe's result, which changes with the scheduler or a measure.
+    /// A digest of the `probe` study's result, which changes when the scheduler or a measure does.
     package var probeDigest: UInt64 {
         Digest.of(Array(StudyTrial.words(World.study(probe)).joined(separator: "\n").utf8))
     }

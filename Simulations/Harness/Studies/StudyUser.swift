@@ -1,9 +1,9 @@
 import Model
 
-/// Somebody who submits tasks in a study.
+/// A user who submits tasks in a study.
 ///
-/// The production core gets the name as each task's submitter, and the priority. It has no weights:
-/// those count only in the measures and in reference schedulers that order by share.
+/// The production core sees only the user's name, as each task's submitter, and the priority.
+/// `weight` affects only the measures, and the reference schedulers that order users by share.
 package struct StudyUser: Hashable, Sendable, StudyValue {
     /// What the user is called.
     package var name: String
@@ -33,7 +33,8 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         memory = ByteCount(0)
     }
 
-    /// `NAME(weight=1, share=1, cpus=0, memory=0, priority=0, mean=0s, preemptible=no, nodes=1)`.
+    /// Parses `NAME(weight=1, share=1, cpus=0, memory=0, priority=0, mean=0s, preemptible=no,
+    /// nodes=1)`.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)
         guard !call.name.isEmpty else { throw StudyError("a user needs a name") }

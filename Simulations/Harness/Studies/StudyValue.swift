@@ -20,12 +20,12 @@ extension Int: StudyValue {
         self = value
     }
 
-    /// In decimal.
+    /// The number as decimal text.
     package var text: String { String(self) }
 }
 
 extension Bool: StudyValue {
-    /// `yes` or `no`; also `true` or `false`.
+    /// Parses `yes`, `no`, `true` or `false`.
     package init(text: String) throws(StudyError) {
         guard ["yes", "no", "true", "false"].contains(text) else {
             throw StudyError("'\(text)' is neither yes nor no")
@@ -38,7 +38,7 @@ extension Bool: StudyValue {
 }
 
 extension UInt64: StudyValue {
-    /// A whole number from 0.
+    /// Parses a non-negative integer.
     package init(text: String) throws(StudyError) {
         guard let value = UInt64(text) else {
             throw StudyError("'\(text)' is not a non-negative whole number")
@@ -46,7 +46,7 @@ extension UInt64: StudyValue {
         self = value
     }
 
-    /// In decimal.
+    /// The number as decimal text.
     package var text: String { String(self) }
 }
 
@@ -72,7 +72,8 @@ extension Duration: StudyValue {
         ("ms", 1_000_000), ("s", 1_000_000_000), ("d", 86_400_000_000_000),
     ]
 
-    /// A number and a unit: `ns`, `us`, `ms`, `s`, `min`, `h` or `d`; seconds without one.
+    /// Parses a number with a unit (`ns`, `us`, `ms`, `s`, `min`, `h` or `d`); the default is
+    /// seconds.
     package init(text: String) throws(StudyError) {
         let unit = Duration.units.first { text.hasSuffix($0.name) }
         let number = text.dropLast(unit?.name.count ?? 0)
@@ -107,7 +108,7 @@ package struct ByteCount: Hashable, Comparable, StudyValue {
         self.bytes = bytes
     }
 
-    /// A whole number, and `K`, `M`, `G` or `T` for powers of 1,024.
+    /// Parses an integer with an optional suffix `K`, `M`, `G` or `T`, for powers of 1,024.
     package init(text: String) throws(StudyError) {
         let unit = ByteCount.units.first { text.hasSuffix($0.name) }
         let number = UInt64(text.dropLast(unit == nil ? 0 : 1))
@@ -132,7 +133,7 @@ package struct ByteCount: Hashable, Comparable, StudyValue {
 }
 
 extension String: StudyValue {
-    /// Any text.
+    /// Accepts any text as it is.
     package init(text: String) throws(StudyError) { self = text }
 
     /// The string itself.
@@ -141,9 +142,9 @@ extension String: StudyValue {
 
 /// A range of delays.
 package struct DelayRange: Hashable, StudyValue {
-    /// The shortest.
+    /// The shortest delay.
     package var least: Duration
-    /// The longest.
+    /// The longest delay.
     package var most: Duration
 
     /// Makes a range.
@@ -152,7 +153,7 @@ package struct DelayRange: Hashable, StudyValue {
         self.most = most
     }
 
-    /// `LEAST-MOST`, or one duration; up to a minute.
+    /// Parses `LEAST-MOST` or a single duration; a delay may be at most a minute.
     package init(text: String) throws(StudyError) {
         let ends = text.split(separator: "-", omittingEmptySubsequences: false)
         guard (1...2).contains(ends.count), let first = ends.first, let last = ends.last else {
@@ -172,7 +173,7 @@ package struct DelayRange: Hashable, StudyValue {
 }
 
 extension Array: StudyValue where Element: StudyValue {
-    /// Values with commas between them; commas in brackets belong to a value.
+    /// Parses comma-separated values; a comma inside brackets does not separate values.
     package init(text: String) throws(StudyError) {
         self = []
         for part in CallText.split(text) { append(try Element(text: part)) }

@@ -8,7 +8,7 @@ package struct SwimRow: Sendable {
         case missed
         /// Outside the tolerance, but perhaps by chance.
         case vague
-        /// There is no theory.
+        /// There is no theoretical value to compare with.
         case none
     }
 
@@ -45,7 +45,7 @@ package struct SwimRow: Sendable {
         ours = Estimate(mean: measured, halfWidth: 0, count: 1)
     }
 
-    /// Whether theory is met.
+    /// How the measurement compares with the theoretical value.
     package var verdict: Verdict {
         guard ours.count >= wanted else { return .missed }
         guard let theory else { return .none }
@@ -106,7 +106,7 @@ package struct SwimReport: Sendable {
         ]
     }
 
-    /// All numbers, for programs.
+    /// All numbers as JSON.
     package var json: String {
         let rows = rows.map { row in
             let fields: [(String, String)] = [

@@ -2,7 +2,7 @@ import Gossip
 import ProtocolInspection
 import Model
 
-/// The study's parts on an idle cluster and on packet loss.
+/// The parts of the study that measure an idle cluster, and one with packet loss.
 extension SwimStudy {
     /// What a node has sent.
     private struct Sent {
@@ -66,7 +66,8 @@ extension SwimStudy {
     func lossRows() -> [SwimRow] {
         let count = min(nodeCount, SwimStudy.lossyNodesMax)
         let cluster = cluster(of: count, salt: 5)
-        // Warm up until all pairs have met: a first probe with updates takes more packets.
+        // Warm up until all pairs of nodes have exchanged packets. A first probe between two nodes
+        // takes extra packets if it carries updates.
         cluster.run(for: period * Double(2 * count))
         let noted = Suspicions()
         cluster.watch = { from, to, bytes, channel in
@@ -85,7 +86,7 @@ extension SwimStudy {
         }
         cluster.loss = SwimStudy.loss
         var shares: [Double] = []
-        // Measure in batches, whose means are independent enough.
+        // Measure in 20 batches, whose means can be treated as independent samples.
         for _ in 0..<20 {
             noted.probes = []
             noted.suspicions = 0

@@ -12,7 +12,7 @@ package struct SwimStudy: Sendable {
     package var seed: UInt64
     /// For how many probe periods load and detection are measured.
     package var periods = 20
-    /// How many nodes join, leave and fail, each kind one after another.
+    /// How many joins, leaves and failures are measured: this many of each, one at a time.
     package var eventCount = 5
     /// About how many probes are sent in the packet loss study.
     package var lossyProbes = 250_000
@@ -33,7 +33,7 @@ package struct SwimStudy: Sendable {
         case losses
     }
 
-    /// The share of packets that are lost in the part on losses.
+    /// The packet loss rate in the `losses` part of the study.
     static let loss = 0.3
     /// The most nodes used to study packet loss; the result does not depend on their number.
     static let lossyNodesMax = 64
@@ -77,7 +77,9 @@ package struct SwimStudy: Sendable {
 
     // MARK: Changes
 
-    /// Seconds after `change` until the first, and until all, observers show a member in `state`.
+    /// Performs `change`, and measures how soon the observers see a member in `state`.
+    ///
+    /// - Returns: The seconds until the first observer does, and until all do; `nil` on timeout.
     private func watch(
         _ cluster: MembershipCluster, _ number: Int, become state: MembershipState,
         seenBy observers: Set<Int>, after change: () -> Void

@@ -33,8 +33,9 @@ struct SwimTheory {
             * max(1, decades)
     }
 
-    /// Seconds from a failure until a first member declares it: the wait for a probe, the probe's
-    /// timeout, and the suspicion.
+    /// The seconds from a member's failure until another member first declares it dead.
+    ///
+    /// This is the sum of the wait for a probe, the probe's timeout, and the suspicion time.
     var secondsToFirstDeath: Double {
         secondsToProbe + configuration.probeInterval.seconds + secondsOfSuspicion
     }
@@ -82,9 +83,9 @@ struct SwimTheory {
     /// Seconds until a rumour reaches all members, if its origin first sends it directly to
     /// `toldCount` of them.
     ///
-    /// Mean field: a message reaches an uninformed member with a probability equal to their share.
-    /// An informed member sends it to `rumourFanout` members soon, again each interval, and on its
-    /// probes and acks.
+    /// This is a mean-field model: the chance that a message reaches an uninformed member equals
+    /// the share of uninformed members. An informed member sends the rumour to `rumourFanout`
+    /// members almost at once, repeats that each interval, and piggybacks it on probes and acks.
     func secondsToAll(toldInPerson toldCount: Int = 0) -> Double {
         let step = 0.001
         let eager = configuration.rumourInterval.seconds / 8

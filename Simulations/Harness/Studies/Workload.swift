@@ -1,6 +1,6 @@
 import Model
 
-/// The tasks of a study: they follow from its seed alone, so that all contenders see the same.
+/// The tasks of a study, which depend only on its seed, so that all schedulers get the same tasks.
 package struct Workload: Sendable {
     /// The unstarted tasks, in submission order.
     ///
@@ -29,7 +29,8 @@ package struct Workload: Sendable {
 
     // MARK: Drawn
 
-    /// Draws each quantity from its own generator, so that changing one leaves the others.
+    /// Draws the tasks, with one random generator per quantity, so that changing how one quantity
+    /// is drawn does not affect the others.
     private mutating func draw(_ study: FairnessStudy) {
         var seeds = SeededGenerator(seed: study.seed)
         var arrivals = seeds.split()
@@ -79,7 +80,7 @@ package struct Workload: Sendable {
         }
     }
 
-    /// Gives each job a random data set, and each data set two nodes.
+    /// Gives each job a random data set, and stores each data set on two nodes.
     private mutating func assignData(_ study: FairnessStudy) {
         for index in tasks.indices {
             var choice = SeededGenerator(seed: Digest.mix(study.seed, UInt64(tasks[index].job)))
@@ -145,8 +146,8 @@ extension FairnessStudy {
         (user.meanService > .zero ? user.meanService : meanService).seconds
     }
 
-    /// The mean time between two tasks in seconds, so that the cluster's scarcer resource is as
-    /// busy as `load` says.
+    /// The mean time between submissions in seconds, chosen so that the utilisation of the
+    /// cluster's scarcer resource equals `load`.
     var taskInterval: Double {
         let shares = users.reduce(0) { $0 + $1.share }
         var cpu = 0.0

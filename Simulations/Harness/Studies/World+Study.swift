@@ -27,7 +27,8 @@ extension World {
         case .reference(let reference): reference.perform(study, &run)
         }
         if workload.hasRanks {
-            // The queues that define fair waits and central shares cannot place ranks.
+            // Skip fair waits and central shares: the reference queues that compute them do not
+            // support multi-node tasks.
             run.joinRanks()
         } else {
             run.fairWaits = workload.fairWaits(study)
@@ -133,7 +134,8 @@ extension World {
         }
     }
 
-    /// Reads from a node's own attempt row whether it holds room for a rank that has not started.
+    /// Logs whether a node holds a claim for a rank that has not started, as the node's own table
+    /// shows it.
     func noteHold(of rank: TaskID, on machine: Machine) {
         guard log.gatherings.task(of: rank) != nil, let node = machine.node else { return }
         let own = node.task(rank)?.attempts.last { $0.node == node.id && $0.phase < .running }

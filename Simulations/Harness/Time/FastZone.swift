@@ -9,20 +9,21 @@ import Model
 struct FastZone {
     /// The name by which schedules refer to it.
     static let name = "Simulation/Fast"
-    /// The offset before the first step; it leaves room for `stepsMax` steps.
+    /// The zone's UTC offset before its first step, low enough to allow `stepsMax` steps forward.
     private static let firstOffsetSeconds = -12 * 3_600
     private static let stepsMax = 1_500
 
     /// The time between two steps.
     let period: Duration
-    /// The zone as nodes get it.
+    /// The zone's rules, in the form that nodes are given.
     let rules: ZoneRules
     /// Each offset with the time at which it starts, in order.
     private let steps: [(at: WallTime, offsetSeconds: Int)]
     /// When clocks are put back, and the minutes that they show again; `nil` if they never are.
     let fold: (at: WallTime, minutes: ClosedRange<Int64>)?
 
-    /// Draws a zone that is fast for `span`, and has its daylight saving changes within `early`.
+    /// Draws a zone whose clocks step forward during `span`, and whose daylight saving changes fall
+    /// within `early`.
     init(
         from start: WallTime, span: Duration, early: Duration, periodMin: Duration,
         using random: inout SeededGenerator

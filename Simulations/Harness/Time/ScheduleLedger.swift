@@ -14,7 +14,9 @@ struct ScheduleLedger {
     let repeated: ClosedRange<Int64>?
     private let zone: FastZone
 
-    /// Added to minutes after clocks go back; longer than `repeated`, a multiple of any interval.
+    /// The amount added to minute numbers after clocks are put back, to keep them unique.
+    ///
+    /// It exceeds the length of `repeated`, and is a multiple of every possible `interval`.
     private static let shift: Int64 = 60
 
     // The times of the client's actions, in virtual nanoseconds.
@@ -52,17 +54,18 @@ struct ScheduleLedger {
         return tasks[due].map { "has two IDs, \($0) and \(task)" }
     }
 
-    /// A run's program has started; returns whether for the first time.
+    /// Records that a run's program has started; returns whether this is its first start.
     mutating func didStart(_ due: Int64, at time: Int64) -> Bool {
         guard started.insert(due).inserted else { return false }
         lastStart = time
         return true
     }
 
-    /// The lock has closed a run that was not skipped.
+    /// Records that the lock has closed a run that was not skipped.
     mutating func didEnd(_ due: Int64) { ended.insert(due) }
 
-    /// The lock has closed runs as skipped; returns one of them that has started, if any.
+    /// Records that the lock has closed runs as skipped; returns one that had started anyway, if
+    /// any.
     mutating func didSkip(_ dues: ClosedRange<Int64>) -> Int64? {
         skipped.append(dues)
         return started.filter(dues.contains).min()
@@ -86,7 +89,7 @@ struct ScheduleLedger {
         return zone.latestMinute(at: time, sinceFold: true) + Self.shift
     }
 
-    /// When a minute is due, searched within a day of a time.
+    /// The time at which the minute `due` becomes due, which must be within a day of `time`.
     func instant(of due: Int64, near time: WallTime) -> WallTime {
         var (early, late) = (time.milliseconds - 86_400_000, time.milliseconds + 86_400_000)
         while late - early > 1 {
@@ -110,12 +113,13 @@ struct ScheduleLedger {
         var last = due
         last.minute.value += Int64(skip.count - 1) * interval
         guard skip.cause == .removed else { return minute(of: due)...minute(of: last) }
-        // A removal's skip that starts in the repeated minutes covers only those minutes.
+        // Removing a schedule skips all its later runs. But a skip that starts in the minutes
+        // repeated after clocks go back ends with those minutes.
         guard due.isRepeat, let repeated else { return minute(of: due)...Int64.max }
         return minute(of: due)...(repeated.upperBound + Self.shift)
     }
 
-    /// Whether a minute is outside the gap that `shift` leaves in the numbering.
+    /// Whether a number stands for a real minute, and is not in the gap that adding `shift` leaves.
     private func exists(_ due: Int64) -> Bool {
         repeated.map { due <= $0.upperBound || due >= $0.lowerBound + Self.shift } ?? true
     }

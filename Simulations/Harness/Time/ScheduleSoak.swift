@@ -2,25 +2,31 @@ import Cluster
 import Cron
 import Model
 
-/// Goes through every run of a per-minute schedule, and measures what nodes keep.
+/// Simulates every run of a per-minute schedule, and measures how much state the nodes keep.
 ///
 /// All wall clocks are put forward by a minute as soon as a run has ended, so a year takes a few
 /// hours on the nodes' monotonic clocks. The history's limits are scaled to match.
 package struct ScheduleSoak {
-    /// The largest of each size on any node, by name.
+    /// For each named measure of state size, its largest value on any node.
     package typealias Sizes = [(name: String, size: Int)]
 
-    /// Size samples per part; several, as the lock's log grows and shrinks with compaction.
+    /// How often sizes are sampled in each tenth of the soak.
+    ///
+    /// One sample would not do, since the lock's log grows and shrinks with compaction.
     private static let samplesPerPart = 16
-    /// Growth of a component's value count up to this is always tolerated.
+    /// By how many values a component's state may always grow without failing the check.
     ///
     /// Some queues are compacted only now and then, and priority ageing fills its queue over days.
     private static let valuesMargin = 1_000
-    /// The shortest soak: each run sets a ten-minute timer, which must fire in the first half.
+    /// The minimum length of a soak.
+    ///
+    /// Each run sets a ten-minute timer, and the first of these must fire in the soak's first half.
     private static let checkTimeMin: Duration = .seconds(1_500)
     /// How long a run may take.
     private static let runTimeMax: Duration = .seconds(10)
-    /// Scaled down from a week and an hour, so that a brief check reaches a steady state.
+    /// How long ended runs are kept, and (`keptAtLeast`) the minimum if the history is full.
+    ///
+    /// Both are scaled down, from a week and an hour, so that a short soak reaches a steady state.
     private static let retention: Duration = .seconds(300)
     private static let keptAtLeast: Duration = .seconds(6)
 
@@ -45,10 +51,10 @@ package struct ScheduleSoak {
         world.run(until: world.now + 2_000_000_000)
     }
 
-    /// Goes through runs in ten parts, and reports the largest sizes in each.
+    /// Simulates the runs in ten equal parts, and reports the largest state sizes in each part.
     ///
-    /// - Throws: When a run does not start exactly once and complete, or a size is clearly larger in
-    ///   the second half than in the first. Steady growth would double it.
+    /// - Throws: When a run does not start exactly once and complete, or when a size is clearly
+    ///   larger in the second half than in the first. Steady growth would double a size.
     package mutating func check(runCount total: Int, report: (Int, Sizes) -> Void)
         throws(Violation)
     {
@@ -112,7 +118,7 @@ package struct ScheduleSoak {
             world.checker.fail("run \(runCount) did not start once and complete", at: world.now)
         }
         if let violation = world.checker.violation { throw violation }
-        // The simulator's own records would take gigabytes.
+        // Reset the simulator's own records, which would otherwise grow to gigabytes.
         (world.checker, world.log) = (Checker(), StudyLog())
     }
 }

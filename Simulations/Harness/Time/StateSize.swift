@@ -33,7 +33,7 @@ enum StateSize {
         return Dictionary(counts, uniquingKeysWith: +)
     }
 
-    /// Counts values recursively, except in Raft's log, whose size shows on the disk.
+    /// Counts values recursively, except in Raft's log, which is measured by its size on disk.
     private static func valueCount(in value: Any) -> Int {
         let leaves: [Any.Type] = [[UInt8].self, Wide128.self, CollectedTasks.self, RaftEngine.self]
         if leaves.contains(where: { $0 == type(of: value) }) { return 1 }

@@ -1,4 +1,4 @@
-/// What a run counts about clocks and schedules, to show that its checks had something to check.
+/// Clock and schedule events that a simulation counts, to show that its checks were exercised.
 package enum TimeActivity: String, Sendable, CaseIterable {
     /// A wall clock has jumped.
     case clockJumped

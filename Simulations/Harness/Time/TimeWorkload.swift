@@ -14,7 +14,7 @@ struct TimeWorkload {
         case readClock(Int)
     }
 
-    /// Draws every choice about time.
+    /// The generator for all random choices about clocks, schedules and start times.
     var random: SeededGenerator
     /// The schedules' zone; `nil` in a run without timed work.
     var zone: FastZone?
@@ -37,7 +37,7 @@ struct TimeWorkload {
         random = SeededGenerator(seed: Digest.mix(Digest.mix(Digest.start, 3), seed))
     }
 
-    /// How far from true time most clocks may be, apart from drift.
+    /// The largest error of the majority of the clocks, not counting drift.
     var errorOfMost: Duration {
         guard !wrongClocks.isEmpty else { return .zero }
         return isMajorityWrong ? TimeWorkload.majorityError : TimeWorkload.rightSkewMax

@@ -47,7 +47,9 @@ extension World {
         if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
     }
 
-    /// How far a node's time may lag the majority's: it uses its own clock within a tolerance.
+    /// How far the time that a node uses may lag behind the majority's clocks.
+    ///
+    /// A node keeps using its own clock as long as that is within a tolerance of the majority.
     private var agreedLagMax: Duration { timed.wrongClocks.isEmpty ? .zero : .seconds(13) }
 
     // MARK: Containers
@@ -61,7 +63,7 @@ extension World {
         checker.fail("\(machine.name) did not tell \(id) that it was due at \(due)", at: now)
     }
 
-    /// Nothing starts before its time, and a run starts only as its schedule allows.
+    /// Checks that no task starts before its start time, and that a run obeys its schedule.
     func checkTime(of id: ContainerID, on machine: Machine) {
         guard timed.zone != nil else { return }
         if let time = job(owning: id.task)?.spec.notBefore {
@@ -100,7 +102,7 @@ extension World {
         checker.fail("\(machine.name) started \(name(due, of: schedule)) \(problem)", at: now)
     }
 
-    /// Whether a run became due in a pause that every node has known of without a break.
+    /// Whether a run became due while every node knew that its schedule was paused.
     private func isPausedEverywhere(_ schedule: ScheduleLedger, whenDue due: Int64) -> Bool {
         guard let since = schedule.pausedEverywhere, let pause = schedule.pause,
             duplicateNode == nil,
@@ -112,7 +114,9 @@ extension World {
             && (pause.contains(now) || due <= surelyPaused)
     }
 
-    /// Whether a run starts after its deadline; never with faults, which can delay any start.
+    /// Whether a run starts after its deadline.
+    ///
+    /// Always false in a simulation with faults, since those can delay any start.
     private func isPastDeadline(_ due: Int64, of schedule: ScheduleLedger) -> Bool {
         guard faults.kinds.isEmpty, let deadline = schedule.spec.schedule?.deadline else {
             return false
@@ -189,7 +193,8 @@ extension World {
     /// Describes a schedule that has not fired and ended, or a run that has not ended, if any.
     func unsettledSchedule(among present: [Machine]) -> String? {
         for schedule in timed.schedules where arrayChecker.close(of: schedule.id) == nil {
-            // A schedule may be missing if its disks are gone, or an absent older node blocked it.
+            // The nodes may lack a schedule if its disks were lost, or if an absent node with an
+            // older version kept it from being added.
             let isExcused = !absentees.isEmpty || schedule.acknowledged != nil && hasLost(schedule)
             if isExcused, present.allSatisfy({ status(of: schedule, on: $0) == nil }) { continue }
             let state =

@@ -28,7 +28,7 @@ extension World {
             queue.insert(.time(.tend(number)), at: schedule.addAt)
         }
         guard faults.has(.skew) else { return }
-        // With a large skew on every machine, no clocks would agree.
+        // Keep the general skew small: if every machine had a large one, no clocks would agree.
         faults.wallSkewMax = TimeWorkload.rightSkewMax
         setClocksRight()
         timed.drawWrongClocks(among: machines.count)
@@ -85,7 +85,8 @@ extension World {
         }
     }
 
-    /// Polls a random node, and requests any intended change that it does not show yet.
+    /// Acts as a schedule's client: polls a random node, and requests any planned change that the
+    /// node does not show yet.
     ///
     /// After the faults a schedule must fire once more; then its client removes it.
     private func tend(_ number: Int) {
@@ -93,7 +94,8 @@ extension World {
         guard arrayChecker.close(of: schedule.id) == nil else { return }
         let pause = World.tendInterval * scenario.absenceScale
         queue.insert(.time(.tend(number)), at: now + pause.nanoseconds)
-        // A run also proves that the schedule exists; the accepting node may never reply.
+        // A started run proves that the schedule was added, even if the node never acknowledged
+        // that.
         let hasFired = !isSafetyPhase && schedule.lastStart > lastRepair
         guard schedule.acknowledged != nil || hasFired else { return add(number) }
         if hasFired {
@@ -121,7 +123,9 @@ extension World {
         ask(machine, schedule: request, for: .meddle)
     }
 
-    /// Adds a schedule; with a short retention, retries go to the same node, as for a task.
+    /// Asks a node to add a schedule.
+    ///
+    /// If ended tasks are kept only briefly, retries go to the same node (see `submissionTarget`).
     private func add(_ number: Int) {
         let schedule = timed.schedules[number]
         let kept = isCollecting ? schedule.machine : nil

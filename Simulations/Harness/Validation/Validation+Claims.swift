@@ -20,7 +20,8 @@ package struct ClaimRace: Sendable {
         self.wait = wait
     }
 
-    /// How many nodes request the claim: the first, and all whose wait ends before they see it.
+    /// How many nodes request the claim: the first node, and every node whose wait ends before it
+    /// sees the first node's claim.
     package func requests(using random: inout SeededGenerator) -> Int {
         let waits = (0..<contenders).map { _ in
             var own = random.split()

@@ -40,7 +40,7 @@ extension Validation {
         }
     }
 
-    /// Into how many parts the origin of a push divides the other nodes.
+    /// The fanout of a table push: its origin divides the other nodes into this many groups.
     private static let partCount = 4
 
     static let tablePush = ValidationCase(
@@ -84,7 +84,8 @@ extension Validation {
         }
     }
 
-    /// The share of nodes that still lack an update after each informed node forwards it once.
+    /// The share of nodes that never get an update, if the first push misses the share `leftOut`
+    /// and each informed node then forwards it to one random node.
     private static func finalSize(_ leftOut: Double) -> Double {
         var share = leftOut
         for _ in 0..<100 { share = leftOut * exponential(share - 1) }
@@ -99,7 +100,8 @@ extension Validation {
             + "log₂ n + ln n + 1.182 rounds",
         drives: "production: Membership's rumours"
     ) { scale, mutation in
-        // The formula is asymptotic; the tolerance covers the lower value for few nodes.
+        // The formula is exact only for large clusters. Small ones need fewer rounds, which the
+        // tolerance allows for.
         let rows = scale == .small ? [(32, 0.35)] : [(64, 0.25), (128, 0.2)]
         return rows.map { size, tolerance in
             let published =
@@ -128,7 +130,8 @@ extension Validation {
         return [
             ValidationRow(
                 "periods, n = \(size)", published: e / (e - 1),
-                // With n members, a period has no probe with probability (1 − 1/n)^n, not 1/e.
+                // The formula assumes that a member goes unprobed for a period with probability
+                // 1/e. With n members that is really (1 − 1/n)^n, which the tolerance allows for.
                 tolerance: 0.8 / Double(size),
                 ours: Estimate(samples: samples, confidence: confidence),
                 widthMax: scale == .small ? 0.35 : 0.1)
@@ -231,8 +234,9 @@ struct Detection {
         cluster.run(for: period * 10)
     }
 
-    /// Silences one member until it is suspected, and counts the periods until the detecting probe
-    /// started, one interval before the suspicion.
+    /// Silences one member, and counts the probe periods until the first probe of it starts.
+    ///
+    /// That probe's start is taken to be one probe interval before the member is suspected.
     mutating func periods() -> Double? {
         cluster.run(for: period * 4 + random.duration(upTo: period * 4))
         let victim = random.index(below: cluster.count)

@@ -1,4 +1,5 @@
-/// Queues in their steady state: the event queue, the generators, and the reference schedulers.
+/// Validates the event queue, the random generators and the reference schedulers against
+/// steady-state queueing results.
 extension Validation {
     /// How many runs and jobs are simulated.
     private struct Effort {
@@ -35,7 +36,7 @@ extension Validation {
 
     // MARK: M/M/n
 
-    /// A scheduler whose system is M/M/n, or n times M/M/1.
+    /// A case to validate: a scheduler that behaves as one M/M/n queue, or as n M/M/1 queues.
     private struct ErlangRow: Sendable {
         var name: String
         var workers: Int
@@ -100,7 +101,9 @@ extension Validation {
         var published: Double
     }
 
-    /// Measures one system size, or at full scale extrapolates from a size and its double.
+    /// Estimates figures that were published for infinitely many workers.
+    ///
+    /// At small scale it measures 400 workers. At full scale it extrapolates from 500 and 1,000.
     private static func endless(
         _ rows: [EndlessRow], _ scale: ValidationScale, seed: UInt64, name: String,
         _ measure: (_ workers: Int, _ load: Double, _ seed: UInt64, Effort) -> Double
@@ -152,8 +155,10 @@ extension Validation {
         }
     }
 
-    /// Samples distinct queues, as the published figures for a finite system need: with repetition
-    /// a job takes 0.4 % longer at n = 100 and load 0.5.
+    /// The scheduler that samples two distinct queues for each job.
+    ///
+    /// The published figures for a finite system assume distinct queues. If the same queue could be
+    /// sampled twice, a job would take 0.4 % longer at n = 100 and load 0.5.
     private static func twoChoices(_ mutation: ModelMutation?) -> SampledPlacement {
         SampledPlacement(choices: mutation == .asksOne ? 1 : 2)
     }
@@ -251,7 +256,8 @@ extension Validation {
             + "100 ms: response in ms",
         drives: "harness: SampledPlacement, LateBinding, CentralQueue"
     ) { scale, mutation in
-        // Smaller systems give other figures: a job's burst is a larger part of their load.
+        // Run only at full scale. In a smaller system one job's tasks are a larger part of the
+        // load, so the published figures do not apply.
         guard scale == .full else { return [] }
         return sparrowRows.flatMap { row in
             // The published figures come from a single run.

@@ -2,9 +2,9 @@ import Model
 
 /// How much computing time a validation gets.
 package enum ValidationScale: String, Hashable, Sendable, CaseIterable {
-    /// Seconds, in a debug build: a part of the rows, with wide intervals.
+    /// Takes seconds in a debug build, and measures only some rows, with wide confidence intervals.
     case small
-    /// Minutes, in a release build: all rows, with narrow intervals.
+    /// Takes minutes in a release build, and measures all rows, with narrow confidence intervals.
     case full
 }
 
@@ -52,7 +52,8 @@ package struct ValidationRow: Sendable {
     package var tolerance: Double
     /// What was measured.
     package var ours: Estimate
-    /// The largest half-width that is conclusive, as a share of the published figure.
+    /// The widest confidence interval that still gives a verdict: its half-width, as a share of the
+    /// published figure.
     package var widthMax: Double
 
     /// Makes a row; `widthMax` is a twentieth unless given.
@@ -89,7 +90,7 @@ package struct ValidationCase: Sendable {
     package var source: String
     /// The part of the production core or harness that is measured.
     package var drives: String
-    /// Measures; with a mutation the model is wrong on purpose.
+    /// Measures the case's rows; a mutation makes the model wrong on purpose.
     package var run: @Sendable (ValidationScale, ModelMutation?) -> [ValidationRow]
 }
 

@@ -80,7 +80,7 @@ package struct ValidationReport: Sendable {
         value.magnitude >= 100 ? 1 : value.magnitude >= 1 ? 4 : 5
     }
 
-    /// All numbers, for programs.
+    /// All numbers as JSON.
     package var json: String {
         let rows = parts.flatMap { part in
             part.rows.map { row in

@@ -17,9 +17,11 @@ enum ClientStep {
     case cancelLabel(String)
     /// Waits for an array's end, and submits its members that are not complete.
     case retryArray(Int)
-    /// Reads a log or sends a signal, to see that it is answered.
+    /// Reads a task's log or sends it a signal, to check that the request is answered.
     case meddle(Int)
-    /// Declares a node with a lost disk gone; repeated, since its session must end first.
+    /// Asks the cluster to forget a node whose disk was lost.
+    ///
+    /// The request is repeated, since it is refused until the node's session has ended.
     case forget(NodeID)
     /// Forces a new quorum; repeated until a node accepts.
     case recoverLock
@@ -51,7 +53,8 @@ struct Job: Sendable {
     var isCancelRequested = false
     /// Whether a node has accepted the cancel, or refused it as too late.
     var isCancelSettled = false
-    /// The disk of the node that accepted the cancel; the cancel must last as long as this disk.
+    /// The disk of the node that accepted the cancel; the cluster must not forget the cancel while
+    /// this disk survives.
     var cancelDisk: DiskIdentity?
     /// When a claim on it was first granted.
     var claimed: Int64?
@@ -59,18 +62,19 @@ struct Job: Sendable {
     var started: Int64?
     /// When its program last ended by itself.
     var ended: Int64?
-    /// Whether the task may wait for a stopped duplicate node, and so need not end.
+    /// Whether the task need not end, because a stopped duplicate node may still hold its claim.
     var mayWaitForCopy = false
     /// The machine that it was last submitted to.
     var machine: Int?
-    /// In a study, the machines that get the inputs; the first one that is up gets the task.
+    /// In a study, the machines that store the task's inputs; it is submitted to the first that is
+    /// up.
     var homes: [Int] = []
     /// The disks that held it when it was acknowledged.
     var disks: Set<DiskIdentity> = []
-    /// The disks that held the task with fields unknown to the current version.
+    /// The disks that held the task's record with extra fields written by a newer version.
     ///
-    /// Two partitioned nodes may both acknowledge a task: the newer node's fields are then only on
-    /// its own disk, however many others hold the task.
+    /// This can be fewer than `disks`. If an older and a newer node both acknowledge the task
+    /// during a partition, only the newer node's disk has the extra fields.
     var newerDisks: Set<DiskIdentity> = []
 
     /// Whether its containers have a `/work`.
@@ -95,7 +99,7 @@ struct Job: Sendable {
     }
 }
 
-/// A disk in a machine; a lost one is replaced by another.
+/// Identifies one disk of a machine; the replacement for a lost disk has a different identity.
 struct DiskIdentity: Hashable {
     var machine: Int
     var incarnation: Int
@@ -199,7 +203,8 @@ struct Clients {
         pending.values.contains { $0.purpose == purpose }
     }
 
-    /// The oldest pending request up to `last`, except joins, which have no time limit.
+    /// The oldest pending request with an ID up to `last`; joins are ignored, as they have no
+    /// timeout.
     func unanswered(upTo last: RequestID) -> (request: RequestID, entry: Pending)? {
         pending.filter { $0.key <= last && $0.value.purpose != .join }
             .min { $0.key < $1.key }.map { ($0.key, $0.value) }

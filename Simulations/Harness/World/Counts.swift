@@ -32,7 +32,7 @@ package struct Counts: Sendable {
     package var drains = 0
     /// Running tasks that a drain's deadline stopped.
     package var drainMoves = 0
-    /// Limits against which a request for claims was checked.
+    /// How often a claim request was checked against a submitter's limit.
     package var limitedClaims = 0
     /// Containers that were created.
     package var creates = 0
@@ -68,7 +68,8 @@ package struct Counts: Sendable {
     package var ranks: [RankActivity: Int] = [:]
     /// What happened to tasks that pause, by kind.
     package var pauses: [PauseActivity: Int] = [:]
-    /// What happened with dependencies on starts or single members, and with excluded nodes.
+    /// The cases that occurred of finer dependencies, cancels of single members, and excluded
+    /// nodes.
     package var members: Set<MemberActivity> = []
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]

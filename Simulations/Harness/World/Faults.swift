@@ -109,7 +109,8 @@ package struct Faults: Sendable {
         drawnFrom kinds: [FaultKind], isSwarm: Bool, using random: inout SeededGenerator
     ) {
         self.kinds = kinds.filter { _ in !isSwarm || random.happens(0.7) }
-        // Every number is drawn, wanted or not, so that leaving a kind out changes nothing else.
+        // Draw the severity even of disabled faults, so that disabling one changes no other random
+        // draw.
         let loss = [0.01, 0.05, 0.2][random.index(below: 3)]
         let duplication = 0.1 * random.fraction()
         let delayMax = Duration.milliseconds([1, 5, 30][random.index(below: 3)])

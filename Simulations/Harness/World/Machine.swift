@@ -11,7 +11,7 @@ final class Machine {
     let name: String
     let address: PeerAddress
     var key: NodeKey
-    /// Whether no daemon was ever started with the key.
+    /// Whether the node's key is new: no daemon has been started with it yet.
     var isKeyNew = true
     var clock: VirtualClock
     var disk: VirtualDisk
@@ -47,23 +47,27 @@ final class Machine {
     var guardian = VirtualGuard()
     /// When the guard's timer is checked next, or 0.
     var guardWatchedUntil: Int64 = 0
-    /// The guard of the containers that pause, and when its timer is checked next.
+    /// The second guard, which freezes containers that pause instead of killing them.
+    ///
+    /// `pauserWatchedUntil` is when its timer is checked next.
     var pauser = VirtualGuard()
     var pauserWatchedUntil: Int64 = 0
     /// How long syncs take at least; raised while the disk is slow.
     var syncMin: Duration = .microseconds(80)
     var syncMax: Duration = .microseconds(500)
-    /// The latest scheduled disk reply; later replies must not overtake it.
+    /// When the latest scheduled disk reply is delivered; later replies must not overtake it.
     var answersDue: Int64 = 0
     /// Whether the node last reported itself as the lock's leader.
     var isLeader = false
-    /// The daemon instance that last set `isLeader`, which goes stale on a restart as non-voter.
+    /// The daemon instance that last set `isLeader`.
+    ///
+    /// A node that restarts as a non-voter leaves `isLeader` stale, so checks compare instances.
     var instanceOfLeaderNews: UInt64 = 0
     /// The daemon instance that last measured each stage of an attempt.
     var stageInstances: [AttemptStage: [ContainerID: UInt64]] = [:]
-    /// The log index whose table was last compared.
+    /// The lock's applied log index when the checker last looked at this machine.
     var lockIndexSeen: UInt64 = 0
-    /// How far this daemon instance's committed entries were compared.
+    /// The last committed lock entry of this daemon instance that the checker has compared.
     var committedSeen = FencingToken(generation: 0, index: 0)
     /// Counts the disks that this machine has had; a restored backup counts as a new one.
     var incarnation = 0

@@ -26,12 +26,13 @@ package struct Scenario: Sendable {
     package var safetyPhase: Duration = .seconds(30)
     /// How long the liveness phase may last, in virtual time.
     package var livenessLimit: Duration = .seconds(240)
-    /// The reply timeout in the profile `local`, in virtual time; a log search, a full disk and a
-    /// frozen daemon together can delay a reply by half a minute.
+    /// The timeout for replies to clients under the profile `local`, in virtual time.
+    ///
+    /// A log search, a full disk and a frozen daemon together can delay a reply by half a minute.
     package var answerMax: Duration = .seconds(45)
     /// Timing of the nodes.
     package var profile: TimingProfile = .local
-    /// How many times rarer probes, lease renewals, repairs and housekeeping are than in the profile.
+    /// The factor on the profile's intervals for probes, lease renewals, repairs and housekeeping.
     package var probeScale = 1
     /// The steal policy of all nodes.
     package var policy: StealPolicy = .proportional()
@@ -39,9 +40,9 @@ package struct Scenario: Sendable {
     package var capacity = Resources(cpuMillis: 2_000, memoryBytes: 2 << 30)
     /// Whether some tasks set no resource limits and use more than they reserve.
     package var hasBusyTasks = true
-    /// Whether no task or array sets resource limits, so that all are under slow start.
+    /// Whether all tasks and arrays omit resource limits, so that nodes ramp them up (slow start).
     package var namesNoLimits = false
-    /// Whether a dashboard polls each node for the measured use of all.
+    /// Whether a dashboard polls each node for the measured resource usage of all nodes.
     package var hasDashboards = false
     /// Per-node capacities; nodes beyond the end of the list have `capacity`.
     package var capacities: [Resources] = []
@@ -57,7 +58,7 @@ package struct Scenario: Sendable {
     package var fileScale = 1.0
     /// Whether nodes have so little room for trees that they evict some; `nil` draws it.
     package var isBudgetTight: Bool?
-    /// Whether disks are so small that unfetched results have to make room; `nil` draws it.
+    /// Whether disks are so small that nodes must evict unfetched results; `nil` draws it.
     package var hasSmallDisks: Bool?
     /// Whether some nodes start at the initial level and are upgraded later; `nil` draws it.
     package var isRollingUpgrade: Bool?
@@ -69,7 +70,7 @@ package struct Scenario: Sendable {
     package var hasLargeArray: Bool?
     /// Whether an array of a million members is submitted and canceled; `nil` draws it.
     package var hasHugeArray: Bool?
-    /// Whether clients retry arrays that were not complete, and take the files of the retries.
+    /// Whether clients resubmit the incomplete members of arrays, and download the retries' files.
     package var hasRetries = false
     /// Whether there are schedules and start times; `FaultKind.skew` then also makes clocks jump.
     package var hasTimedWork = false
@@ -99,7 +100,7 @@ package struct Scenario: Sendable {
     package var hasLeftovers = false
     /// Whether power may fail between storing outputs and reporting them to the node.
     package var losesPowerWhileStoring = false
-    /// Whether machines lose mounts, get load from other programs, and fail an array's members.
+    /// Whether machines lose mounts, are loaded by other programs, and make array members fail.
     package var hasBadMachines = false
     /// A rule that is broken on purpose.
     package var mutation: Mutation?
@@ -115,11 +116,14 @@ package struct Scenario: Sendable {
         self.taskCount = taskCount
     }
 
-    /// The profile's lease length; only longer faults test the invariants that depend on it.
+    /// The length of a lease under the profile.
+    ///
+    /// Only a fault that lasts longer tests the invariants about lease expiry.
     var leaseLength: Duration { LockConfiguration(profile: profile).leaseLength }
 
-    /// The factor on fault durations, which are given for the profile `local`: some must outlast a
-    /// lease in every profile.
+    /// The factor that scales fault durations from the profile `local` to this run's profile.
+    ///
+    /// It ensures that some faults outlast a lease in every profile.
     package var absenceScale: Double {
         leaseLength / LockConfiguration(profile: .local).leaseLength
     }

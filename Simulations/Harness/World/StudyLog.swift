@@ -19,7 +19,7 @@ struct StudyLog {
     private(set) var claims: [(asked: Int64, latency: Int64)] = []
     /// Which task was stopped for which, and when.
     private var stops: [(victim: TaskID, winner: TaskID, time: Int64)] = []
-    /// What the ranks of tasks on several nodes held before they started.
+    /// The claims that the ranks of multi-node tasks held before they started.
     var gatherings = GatheringLog()
 
     mutating func preempted(_ victim: TaskID, for winner: TaskID, at now: Int64) {

@@ -60,12 +60,14 @@ extension World {
 
     private func submit(_ number: Int) {
         let job = clients.jobs[number]
-        // A dependent still refused after settling has lost a parent; its client gives up.
+        // If a task with dependencies is still unacknowledged after the cluster has settled, one of
+        // its parents was lost. Stop resubmitting it.
         guard !job.isAcknowledged, auditStart == nil || job.spec.dependencies.isEmpty else {
             return
         }
         if checker.isCollected(job.id) {
-            // The task was collected while its node was down: a retry would be a new task.
+            // The task has already ended and been collected, while the node that accepted it was
+            // down. Do not resubmit it, since that would create a new task.
             return clients.jobs[number].isAcknowledged = true
         }
         if clients.retries { queue.insert(.client(.retry(number)), at: now + 3_000_000_000) }
@@ -77,8 +79,9 @@ extension World {
 
     /// The machine to send a submission to.
     ///
-    /// With a retention of seconds, retries go to the same node: otherwise a node that was down for
-    /// longer would resurrect the task that it had accepted.
+    /// If ended tasks are kept for only seconds, retries go to the same node. Otherwise the task
+    /// could run elsewhere and be collected while the first node is down, and that node would bring
+    /// the task back when it restarts.
     private func submissionTarget(of job: Job) -> Machine? {
         if let home = job.homes.first(where: { machines[$0].node?.isMember == true }) {
             return machines[home]
@@ -123,7 +126,8 @@ extension World {
         checkFeatureGate(request, reply, by: machine)
         checkParentsKnown(request, reply, by: machine)
         checkLimit(on: request, reply, by: machine)
-        // Ignore an evicted node's reply, since no peer listens to it; the client asks others.
+        // Ignore an evicted node's reply: its peers ignore that node, so the client retries
+        // elsewhere.
         guard !machine.isEvicted else { return }
         switch (entry.purpose, reply) {
         case (.submit(let number), .submitted(_, let copies)):
@@ -161,7 +165,7 @@ extension World {
         if refusal.code == .notFound, job.spec.rootfs != .host { return }
         if refusal.code == .notFound, lacksParent(of: job.spec, machine) { return }
         if refusal.code == .conflict, mayRefuse(job, by: machine, asked: asked) { return }
-        // An array may be larger than a limit of unfinished tasks.
+        // Refusing an array is valid if it exceeds the submitter's limit on unfinished tasks.
         if refusal.code == .conflict, job.spec.array != nil, limits.isOn { return }
         guard [.conflict, .invalid, .notFound].contains(refusal.code) else { return }
         checker.fail("task \(job.id) was refused by \(machine.name): \(refusal.message)", at: now)

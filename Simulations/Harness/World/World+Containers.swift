@@ -28,7 +28,8 @@ extension World {
             earlyExits.insert(step.id)
             tell(machine, .container(step.id, .exitedBeforeStop))
         }
-        // As in the runner, `killed` follows `exitedBeforeStop`, which would clear its cause.
+        // Report `killed` after `exitedBeforeStop`, as the runner does. In the other order,
+        // `exitedBeforeStop` would clear the recorded cause of the kill.
         if let killedBecause { tell(machine, .container(step.id, .killed(because: killedBecause))) }
         if let event = outcome.event { tell(machine, .container(step.id, event)) }
     }
@@ -78,7 +79,8 @@ extension World {
         schedule(steps, on: machine)
     }
 
-    /// Checks that an attempt whose program had exited is not shown as drained or preempted.
+    /// Checks that an attempt is not shown as drained or preempted if its program exited before the
+    /// stop.
     func checkEarlyExits(in status: TaskStatus, on machine: Machine) {
         for row in status.attempts
         where earlyExits.contains(ContainerID(task: status.id, token: row.token))

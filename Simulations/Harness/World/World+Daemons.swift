@@ -36,7 +36,8 @@ extension World {
                     boot: boot, configuration: configuration(of: machine), origin: origin,
                     at: machine.clock.local(at: now)))
         } catch {
-            // An evicted key cannot start: the machine is replaced later, a duplicate ends now.
+            // A node with an evicted key is expected not to start. A duplicate ends here; any other
+            // machine is replaced later.
             guard !evicted.contains(machine.key.id) else {
                 if machine === duplicateNode { end(machine) }
                 return
@@ -153,13 +154,13 @@ extension World {
         queue.insert(
             .join(machine.index, instance: machine.instance),
             at: now + World.joinRetryInterval.nanoseconds)
-        // Choose a sponsor on the joiner's side of a permanent partition.
+        // While a minority is kept cut off, choose a sponsor on the joiner's side of the partition.
         let members = machines.filter {
             $0.node?.isMember == true && $0.frozenUntil <= now
                 && absentees.contains($0.index) == absentees.contains(machine.index)
         }
         guard !members.isEmpty else { return }
-        // Spread joiners over the earlier machines, not over other joiners.
+        // Pick the sponsor among the first members, which are unlikely to be joining themselves.
         let inviter = members[random.boots.index(below: min(members.count, machine.index + 1))]
         ask(inviter, .issueToken(lifetime: .seconds(3_600)), for: .token(joiner: machine.index))
     }

@@ -1,7 +1,8 @@
 import Cluster
 import Model
 
-/// What the checker remembers to judge the measured use that nodes report of each other.
+/// What the checker remembers in order to verify the resource usage that nodes report for each
+/// other.
 struct ReportedUseChecker {
     /// When a daemon last handled an event, by node ID.
     var lastActive: [NodeID: Int64] = [:]
@@ -11,7 +12,7 @@ struct ReportedUseChecker {
 
 /// Simulates dashboards, and checks that reported usage is recent and true, or unknown.
 extension World {
-    /// The age at which a reading must be gone, with room for clock drift.
+    /// The age at which a node must stop reporting a usage reading, with a margin for clock drift.
     private static let readingAgeMax = Duration.seconds(11).nanoseconds
 
     /// A dashboard polls a node.
@@ -20,13 +21,13 @@ extension World {
             return
         }
         ask(machine, .nodeUse, for: .nodeUse)
-        // Round-robin, since a random draw would change the rest of the run.
+        // Pick the node round-robin, since a random draw would change the rest of the run.
         let turn = Int(now / scenario.reportInterval.nanoseconds) % machines.count
         guard let shown = machines[turn].node?.id else { return }
         ask(machine, .useHistory(shown, UseQuery(container: nil)), for: .useHistory(shown))
     }
 
-    /// Checks that a usage history is ordered, and within what its node has measured.
+    /// Checks that a usage history is in time order, and shows no more than its node ever measured.
     func check(_ series: TimeSeries<Resources>, of node: NodeID, by machine: Machine) {
         if node != machine.node?.id { counts.useSamples += series.samples.count }
         let measured = reportedUse.measured[node] ?? []

@@ -16,8 +16,9 @@ extension World {
     /// Whether a duplicate's daemon runs, or is about to.
     var isCopyAround: Bool { duplicateNode?.isEnded == false }
 
-    /// Whether a duplicate runs, or stopped so recently that its packets may be in flight and still
-    /// stop another daemon.
+    /// Whether a duplicate runs, or has stopped only recently.
+    ///
+    /// The packets of a stopped duplicate may still be in flight, and make another daemon stop.
     var wasCopyAround: Bool {
         isCopyAround || duplicateNode?.endedAt.map { now - $0 < World.packetDelayMax } ?? false
     }
@@ -76,9 +77,10 @@ extension World {
         }
     }
 
-    /// Handles a daemon that stops itself, checking that a duplicate of it exists.
+    /// Handles a daemon that stops itself, and checks that it had a valid cause.
     ///
-    /// The other valid cause is a failure to persist its join; it is then restarted.
+    /// The valid causes are a duplicate of its node, and a failure to persist its join. After the
+    /// latter, the daemon is restarted.
     func stopped(_ machine: Machine, _ reason: String) {
         if reason.contains("the disk refused") {
             crash(machine)
@@ -94,7 +96,8 @@ extension World {
             return checker.fail(
                 "\(machine.name) stopped because of another node's duplicate: \(reason)", at: now)
         }
-        // The duplicate has run longer: an operator stops it, and restarts the original.
+        // The original stopped because the duplicate had run longer. Act as the operator: stop the
+        // duplicate, and restart the original.
         crash(machine)
         restart(machine, after: span(.seconds(1), .seconds(4)))
         if isCopyAround { end(duplicateNode) }
@@ -129,7 +132,9 @@ extension World {
         purge(duplicateNode, duplicateNode.instance)
     }
 
-    /// Marks the tasks that may wait for a stopping duplicate until its node is forgotten.
+    /// Marks the tasks whose claims a stopping duplicate may hold.
+    ///
+    /// They may wait until an operator has the cluster forget that node, so they need not end.
     private func noteWaiting(for copy: Machine) {
         let members = copy.node?.nodes(at: copy.clock.local(at: now)) ?? []
         let evicted = Set(members.filter { $0.state == .evicted }.map(\.id))
@@ -143,7 +148,7 @@ extension World {
                 }
             if mayHold { clients.jobs[number].mayWaitForCopy = true }
         }
-        // Parents come before their dependents.
+        // Mark the dependents too. One pass is enough, since parents precede their dependents.
         for number in clients.jobs.indices
         where clients.jobs[number].spec.dependencies.contains(where: {
             job(of: $0.parent)?.mayWaitForCopy == true
@@ -154,8 +159,8 @@ extension World {
 
     /// Whether a node may hold a claim on a task, judging by the task's status on that node.
     ///
-    /// The node may have an unreported grant for any task that looked free to it, or that needed
-    /// closing. A task that still shows an evicted node is free.
+    /// The lock may have granted a claim that the status does not show yet. This is possible for a
+    /// task that has no node or an evicted one, and for an ended task that the lock has not closed.
     package static func mayHold(_ status: TaskStatus, _ node: NodeID, evicted: Set<NodeID>) -> Bool
     {
         if status.state.isTerminal { return status.isUnconfirmed }

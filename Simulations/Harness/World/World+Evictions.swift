@@ -62,7 +62,8 @@ extension World {
         machine.hasLeft = false
         lastWipe = now
         for number in clients.jobs.indices where clients.jobs[number].isCancelRequested {
-            // The wiped node may have been the only one to know of the cancel.
+            // Cancel unfinished tasks again: the wiped node may have been the only one to know of
+            // the cancel.
             guard checker.outcome(of: clients.jobs[number].id) == nil else { continue }
             clients.jobs[number].isCancelSettled = false
             queue.insert(.client(.cancel(number)), at: now + 1_000_000_000)

@@ -1,7 +1,8 @@
 import Cluster
 import Model
 
-/// The guard of each machine kills what outlives the lease, whatever the daemon does.
+/// Simulates each machine's guard, which kills containers when the lease ends, whatever the daemon
+/// does.
 extension World {
     /// Sets the guard's deadline to the new end of the lease.
     func arm(_ machine: Machine, until deadline: Instant) {
@@ -19,9 +20,10 @@ extension World {
         queue.insert(.tell(machine.index, instance: machine.instance, answer), at: now + 1_000_000)
     }
 
-    /// Whether a guard does not confirm a shortened lease, as half of them in the first minute.
+    /// Whether a machine's guard ignores a shortened lease, and withholds its confirmations.
     ///
-    /// Leases are shortened right after the cluster forms; this prolongs that into the fault phase.
+    /// With the fault `guardfreeze`, half of the guards do so during the first minute. Leases are
+    /// shortened right after the cluster forms, so the delay makes that step overlap with faults.
     private func isSlowToShorten(_ machine: Machine) -> Bool {
         !isStudy && faults.has(.guardfreeze) && scenario.profile != .local && now < 60_000_000_000
             && (scenario.seed &+ UInt64(machine.index)) % 2 == 0
@@ -61,7 +63,8 @@ extension World {
         schedule(machine.runtime.guardDied(), on: machine)
     }
 
-    /// Whether a guard fault also hits the guard of pausing containers, as half of them do.
+    /// Whether a guard fault also hits the second guard, which freezes containers; true for half of
+    /// the faults.
     var hitsPauser: Bool { pauses.isOn && now % 2 == 0 }
 
     /// Freezes a guard; its timer keeps running.

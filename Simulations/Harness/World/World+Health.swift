@@ -11,7 +11,7 @@ extension World {
         checker.fail("\(machine.name) does not tell its peers that its disk is full", at: now)
     }
 
-    /// Describes a member's disk that a node still shows as failing after the faults, if any.
+    /// Describes the problem if, after the faults, a node still shows a member's disk as failing.
     func unsettledDisk(of member: NodeStatus, shownBy machine: Machine) -> String? {
         guard member.problems?.contains(.diskFailing) == true else { return nil }
         return "\(machine.name) shows the disk of \(member.name) as failing"

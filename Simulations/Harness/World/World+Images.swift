@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Images: a few are imported on some machines, and tasks need them on any.
+/// Simulates images: each is imported on one machine, and may be needed by tasks on any machine.
 extension World {
     /// Performs a node's command on its machine's image store.
     func perform(_ command: ImageStoreCommand, of machine: Machine) {
@@ -49,7 +49,7 @@ extension World {
 
     /// Checks that as many disks hold an image and its name as the import reports.
     func checkCopies(ofImage number: Int, _ copies: Int, by machine: Machine, asked: Int64) {
-        // A disk that was lost meanwhile may have held a copy.
+        // Skip the check if a disk was lost since the request, as it may have held a copy.
         guard asked > lastLoss, copies > 1 else { return }
         let image = library.images[number]
         let others = disks.count {
@@ -63,7 +63,8 @@ extension World {
                 + "disks hold it", at: now)
     }
 
-    /// Describes upgraded nodes that agree on an image name's version but not its owner, if any.
+    /// Describes the problem if upgraded nodes have the same version of an image name, but
+    /// different owners for it.
     var unsettledImageOwners: String? {
         let upgraded = machines.filter {
             !absentees.contains($0.index) && features(of: $0) >= .schedules

@@ -88,7 +88,7 @@ extension World {
         if happens { counts.incidents[kind, default: 0] += 1 }
     }
 
-    /// Any machine, and the lock's leader more often than others.
+    /// Picks a random machine, with a bias towards the lock's leader.
     private func anyVictim() -> Machine {
         let leaders = machines.filter { $0.isLeader && $0.node != nil }
         if let leader = leaders.first, random.incidents.happens(0.25) { return leader }
@@ -192,15 +192,17 @@ extension World {
             reboot(machine)
             restart(machine, after: span(.seconds(1), .seconds(20)))
         }
-        // Postpone the next disk loss: a lost voter is replaced only once all machines are back.
+        // Postpone the next disk loss. The cluster can replace the voter that it lost last only
+        // after all machines are back.
         if lastWipe != nil { lastWipe = now + Int64(20e9 * scenario.absenceScale) }
         return true
     }
 
     /// Whether one more machine may be down or frozen.
     ///
-    /// With `isStorm` all may be. Otherwise a majority stays up: only then are tasks granted
-    /// elsewhere while their holder is away, which tests the lease rules.
+    /// With `isStorm`, all machines may be. Otherwise a majority stays up. The lock needs a
+    /// majority to grant an absent holder's tasks to other nodes, which is what tests the lease
+    /// rules.
     func mayBeAbsent(_ machine: Machine) -> Bool {
         guard machine.node != nil else { return false }
         let absent = machines.count { other in

@@ -3,7 +3,7 @@ import Model
 
 /// Simulates nodes that leave the cluster while tasks run.
 extension World {
-    /// Whether a node is leaving, or has left but still runs; no disk is lost or copied then.
+    /// Whether a node is leaving, or has left but still runs; no disk is wiped or cloned meanwhile.
     var isAnybodyLeaving: Bool {
         clients.isWaiting(for: .leave) || machines.contains { $0.hasLeft }
     }
@@ -24,7 +24,7 @@ extension World {
         machine.hasLeft = true
         counts.departures += 1
         queue.insert(.relief(.replace(machine.index)), at: now + World.lastAnswerTime)
-        // A disk that was lost meanwhile may have held the other copy.
+        // Skip the check if a disk was lost since the request, as it may have held the other copy.
         guard asked > lastLoss else { return }
         for job in clients.jobs where job.isAcknowledged && checker.outcome(of: job.id) == nil {
             let holders = machines.filter { $0.disk[.task, job.id.value.bytes] != nil }
@@ -34,6 +34,6 @@ extension World {
         }
     }
 
-    /// How long a daemon goes on once its node has left, in nanoseconds.
+    /// How long a daemon keeps running after its node has left, in nanoseconds.
     private static let lastAnswerTime: Int64 = 500_000_000
 }

@@ -15,7 +15,8 @@ extension World {
         if !absentees.isEmpty {
             counts.minorities += 1
             run(until: now + World.changeMax)
-            // A voter change in progress may need the machines that just went down.
+            // Require convergence only if the voters still have a majority: a voter change that was
+            // in progress may have added machines that are now down.
             if isMajorityPresent { settle() }
             guard checker.violation == nil else { return }
             bringBack()
@@ -69,7 +70,7 @@ extension World {
         for machine in machines { replace(machine) }
         for index in present { finishUpgrade(of: machines[index]) }
         for node in lostNodes { queue.insert(.client(.forget(node)), at: now) }
-        // All disks that had an image may have been lost.
+        // Import the images again, since all disks that had one may have been lost.
         importImages()
     }
 
@@ -87,8 +88,10 @@ extension World {
 
     // MARK: The minority
 
-    /// Picks machines to keep down, leaving a majority of all machines and of every voter set that
-    /// any node knows.
+    /// Picks the machines to keep down.
+    ///
+    /// A majority of all machines stays up, and so does a majority of each voter set that any node
+    /// knows.
     private func drawAbsentees() -> Set<Int> {
         guard faults.leavesMinority, machines.count > 2, !isQuorumLost else { return [] }
         let sets = machines.flatMap(voterSets)
@@ -107,11 +110,12 @@ extension World {
         return chosen
     }
 
-    /// How long a voter change in progress may take to persist, in nanoseconds; no node can detect
-    /// the absentees sooner.
+    /// How long to wait for a voter change in progress to reach the disks, in nanoseconds.
+    ///
+    /// No node detects the absent machines within this time, so they cause no further change yet.
     private static let changeMax: Int64 = 2_000_000_000
 
-    /// Whether every voter set that a present node knows has a majority present.
+    /// Whether the machines that are up form a majority of every voter set that any of them knows.
     private var isMajorityPresent: Bool {
         let here = Set(present.map { machines[$0].key.id })
         return present.flatMap { voterSets(of: machines[$0]) }.allSatisfy { set in

@@ -39,7 +39,8 @@ extension World {
     /// Wipes a machine's disk, and gives it a new node key.
     func lose(_ machine: Machine) {
         let old = machine.key.id
-        // Forget an older node even if it left: peers that missed the leave withhold new features.
+        // A node that left needs no `forget` request, unless it ran an older version: peers that
+        // missed its leave would keep new features disabled for its sake.
         if !machine.hasLeft || machine.isOlder { lostNodes.append(old) }
         lastLoss = now
         machine.disk.wipe()

@@ -24,7 +24,7 @@ extension World {
         case .stream:
             counts.frames += 1
             checkSize(bytes, Channel.frameSizeBytesMax, machine)
-            // Nobody listens there: the connection is refused.
+            // If the target's daemon is down, the connection is refused and the frame is dropped.
             guard target.node != nil else { return }
             if let due = network.send(packet, on: link, at: now) {
                 queue.insert(.stream(link), at: due)
@@ -83,8 +83,10 @@ extension World {
         return "\(place(ends.from).name)→\(place(ends.to).name)"
     }
 
-    /// Delivers a random prefix of a crashed daemon's frames on each link, in order, but unordered
-    /// relative to what its next instance sends.
+    /// Delivers some of the frames that a crashed daemon had in flight.
+    ///
+    /// On each link, a random prefix arrives in order. These frames may interleave with those that
+    /// the restarted daemon sends.
     func flushStreams(of machine: Machine) {
         for (link, frames) in network.abandonStreams(from: machine.index) {
             let target = network.ends(of: link).to

@@ -91,7 +91,7 @@ extension World {
         }
         checkCheckpoints(of: status, on: machine)
         checkEarlyExits(in: status, on: machine)
-        // A chunk always has outputs to check: they list its failed members.
+        // Always check a chunk's outputs, since they list its failed members.
         if job.leavesTrees || isChunk { checkFiles(of: status, job, by: machine) }
         guard hasEnded else { return }
         if readsCloses, arrayChecker.close(of: task)?.kind.shownState != status.state {
@@ -108,7 +108,8 @@ extension World {
     private func checkCollection(of task: TaskID, by machine: Machine) {
         guard !checker.isCollected(task) else { return }
         var cap = clients.historyCap
-        // A schedule's runs get only a share of the history.
+        // A schedule's runs may fill only part of the history, so they may be collected before it
+        // is full.
         if timed.runs[task] != nil { cap?.countMax = 0 }
         var retention = clients.retention
         let isAwaited = hasAwaitedOutputs(task)
@@ -162,8 +163,9 @@ extension World {
         }
     }
 
-    /// Lock tables are compared only at multiples of this log index: encoding one is costly, and
-    /// all entries are compared anyway.
+    /// The nodes' lock tables are compared only when the log index is a multiple of this number.
+    ///
+    /// Encoding a table is costly, and every log entry is compared anyway.
     private static let lockCheckInterval: UInt64 = 64
 
     /// Checks that a node's committed lock entries match those seen on other nodes.

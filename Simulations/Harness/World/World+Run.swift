@@ -57,13 +57,14 @@ extension World {
     }
 
     private func drawWorkload() {
-        // Retention must outlast any absence, or a resubmission would look like a new task.
+        // Even the short retention must outlast any node's downtime. Otherwise a resubmitted task
+        // could already be collected, and would look like a new one.
         let short =
             Duration.seconds(12 + clients.random.index(below: 8)) * scenario.absenceScale
         let drawn = clients.random.happens(0.25) ? short : .seconds(3_600)
         clients.retention = scenario.retention ?? drawn
-        // Short tasks show races between claims and ends; only those that outlive a lease show
-        // what happens when it lapses.
+        // Vary the share of long tasks. Short tasks expose races between claiming and finishing,
+        // but only tasks that outlive a lease test what happens when it expires.
         let share = World.longTaskShares[clients.random.index(below: World.longTaskShares.count)]
         clients.longTaskShare = scenario.longTaskShare ?? share
         devices.draw(for: scenario)
@@ -73,7 +74,7 @@ extension World {
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
         results.draw(for: scenario, isBudgetTight: files.isBudgetTight)
-        // Software would not fit into a tight budget.
+        // Tasks bring no software if the blob stores' budget is tight, since it would not fit.
         if !files.isBudgetTight { software.draw(for: scenario) }
         checkpoints.draw(for: scenario)
         if scenario.retention == nil, drawn == short, files.random.happens(0.5) {
@@ -84,7 +85,8 @@ extension World {
             arrays.draw(for: scenario, hasOlderNodes: files.isRollingUpgrade)
         }
         guard isRollingUpgrade else { return }
-        // With one or two older nodes the upgrade often ends while faults still happen.
+        // Often start only one or two nodes on the older version, so that the upgrade tends to
+        // finish while faults are still being injected.
         let olderCount = [1, 2, machines.count][files.random.index(below: 3)]
         for machine in machines.shuffled(using: &files.random).prefix(olderCount) {
             machine.isOlder = true

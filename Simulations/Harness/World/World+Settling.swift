@@ -47,7 +47,7 @@ extension World {
 
     private func unsettled(_ job: Job) -> String? {
         if isExcused(job) { return nil }
-        // A task closed as canceled need not show the cancel request.
+        // All nodes must know of an accepted cancel request, unless the task has ended as canceled.
         if let disk = job.cancelDisk, !isAway(disk), checker.outcome(of: job.id) != .canceled {
             for machine in present {
                 guard let status = machine.node?.task(job.id), !status.isCancelRequested else {
@@ -78,8 +78,9 @@ extension World {
         return nil
     }
 
-    /// Whether a machine shows a job as ended, with nothing left to check; much cheaper than
-    /// fetching its status.
+    /// Whether a machine shows a job as ended, and the job needs no further checks.
+    ///
+    /// This is much cheaper than fetching the job's status.
     private func isShownAsEnded(_ job: Job, by machine: Machine) -> Bool {
         !job.mustShowNewerFields(unlessAway: isAway) && machine.node?.hasEnded(job.id) == true
     }
@@ -92,15 +93,16 @@ extension World {
         if !job.disks.isEmpty, job.disks.allSatisfy({ isAway($0) }) { return true }
         if isExcusedByParent(job) { return true }
         guard !absentees.isEmpty else { return false }
-        // A task with the `wait` policy may wait for an absent node, and so may a client that
-        // retries only on one node.
+        // A task with the `wait` policy may be stuck on an absent node. So may the client of an
+        // unacknowledged task, if it retries only on one node (the last case below).
         if job.spec.onPartition == .wait { return true }
         if let count = job.spec.ranks?.count,
             count > RankWorkload.nodeCount(for: job.spec, among: present.count)
         {
             return true
         }
-        // Nodes may know an absent node as older, and refuse features that it lacks.
+        // An absent node may still be listed with an older version, so that the cluster refuses
+        // tasks that need newer features.
         if !job.isAcknowledged, isBeyondOlderNodes(job.spec) { return true }
         return !job.isAcknowledged && isCollecting
             && job.machine.map { absentees.contains($0) } ?? false

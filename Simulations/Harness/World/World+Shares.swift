@@ -2,7 +2,7 @@ import Cluster
 import Model
 import NodeInspection
 
-/// Submitters and priorities in the workload, and the check of the shares that nodes keep.
+/// Assigns submitters and priorities to tasks, and checks the nodes' per-submitter totals.
 ///
 /// Starvation is covered by the check that all tasks end after the faults.
 extension World {
@@ -11,7 +11,7 @@ extension World {
 
     /// Gives a job a submitter and a priority, in three of four runs.
     ///
-    /// They follow from its ID, so that they change no other draw.
+    /// Both are derived from the job's ID, so that no other random draw changes.
     func assignSubmitter(to job: inout Job) {
         guard scenario.features >= .schedules, !scenario.seed.isMultiple(of: 4) else { return }
         var random = SeededGenerator(seed: job.id.value.low)

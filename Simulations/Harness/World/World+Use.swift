@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// What the checker remembers of the measurements that one daemon was given.
+/// What the checker remembers of the usage measurements that one daemon has received.
 struct UseRecord {
     /// The daemon instance that this record is valid for.
     var instance: UInt64 = 0
@@ -9,14 +9,16 @@ struct UseRecord {
     var saturating: [ContainerID] = []
     /// Whether a saturating container ran when the node last requested claims.
     var wasBusyWhenAsking = false
-    /// Claims both requested and granted while the node was busy, each with the containers that
-    /// kept it busy.
+    /// The claims that were requested and granted while the node's CPU was saturated, each with the
+    /// containers that saturated it.
     var grantedWhileBusy: [ContainerID: [ContainerID]] = [:]
     /// The grant time of each claim whose container has not been measured.
     var unmeasured: [ContainerID: Int64] = [:]
     /// The containers that set no resource limits, by array or program.
     var unsized: [String: Set<ContainerID>] = [:]
-    /// Whether any instance ran a preemptible task; preemptors are exempt from slow start.
+    /// Whether this machine ever ran a preemptible task.
+    ///
+    /// If so, the slow start check is skipped, since tasks that preempt others are exempt from it.
     var hadPreemptible = false
 
     mutating func begin(instance: UInt64) {
@@ -26,13 +28,14 @@ struct UseRecord {
     }
 }
 
-/// Tasks that use more than they reserve, and the rule that a busy node stops stealing.
+/// Simulates tasks that use more than they reserve, and checks that a busy node stops stealing.
 extension World {
     /// Tells a node what its containers use: a `busy` program takes all CPU and half the memory.
     func measureContainers(of machine: Machine) {
         let capacity = scenario.capacity(of: machine.index)
         let busy = machine.runtime.ids.filter { isBusy($0, on: machine) }
-        // Odd-numbered machines model nodes that cannot measure.
+        // Only even-numbered machines report idle containers; the others model nodes that cannot
+        // measure them.
         let idle = machine.runtime.ids.filter {
             scenario.namesNoLimits && machine.index.isMultiple(of: 2)
                 && machine.runtime[$0]?.phase == .running && !busy.contains($0)
@@ -42,7 +45,8 @@ extension World {
         }
         machine.use.begin(instance: machine.instance)
         let use = Resources(cpuMillis: capacity.cpuMillis, memoryBytes: capacity.memoryBytes / 2)
-        // The node counts only containers whose claims it holds; it is killing the others.
+        // Leave out containers that are being killed: the node counts only those whose claims it
+        // holds.
         machine.use.saturating = busy.filter { machine.runtime[$0]?.endCause == nil }
         for id in busy + idle { machine.use.unmeasured[id] = nil }
         let uses = (busy + idle).map {
@@ -99,7 +103,10 @@ extension World {
         checker.fail("\(machine.name) took \(id) while its tasks use all its CPU", at: now)
     }
 
-    /// Checks slow start: at most one new task per core, plus two per older task of its program.
+    /// Checks slow start, which limits how many unmeasured tasks without resource limits a node
+    /// runs.
+    ///
+    /// The limit is one per core, plus two for each earlier task of the same program or array.
     func checkSlowStart(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         if spec.isPreemptible { machine.use.hadPreemptible = true }
         guard machine.use.instance == machine.instance, spec.unnamedLimits == .all,

@@ -110,7 +110,8 @@ package final class World {
     var lastLoss: Int64 = .min
     /// When the faults ended, or the absent machines came back.
     var lastRepair: Int64 = 0
-    /// Since when every tree that has survived must be readable through any node.
+    /// When the final audit began; from then on, every surviving tree must be readable through any
+    /// node.
     var auditStart: Int64?
     /// No fault is injected before this time.
     var calmUntil: Int64 = 0
@@ -199,7 +200,8 @@ package final class World {
         switch event {
         case .wake(let index): wake(place(index))
         case .tell(let index, let instance, var event):
-            // The daemon reads its own clock, so a reading deferred by a freeze is taken anew.
+            // If a freeze delayed a clock event, it would carry a stale time. Read the clock again,
+            // as the daemon would.
             if case .wallClock = event { event = .wallClock(place(index).clock.wall(at: now)) }
             if place(index).instance == instance { tell(place(index), event) }
         case .datagram(let packet, let target):
@@ -283,7 +285,8 @@ package final class World {
         queue.insert(.wake(machine.index), at: due)
     }
 
-    /// Checks that a node advances a deadline that is due; a real daemon would busy-loop.
+    /// Checks that a node moves its deadline forward once it is due; otherwise a real daemon would
+    /// busy-loop.
     private func checkSpin(_ machine: Machine, _ event: NodeEvent, _ deadline: Instant?) {
         guard case .deadlineReached = event, let deadline,
             deadline <= machine.clock.local(at: now)
@@ -378,7 +381,8 @@ package final class World {
     }
 }
 
-/// Separate generators per kind of choice, so that changing one leaves the others.
+/// One random generator per kind of choice, so that a change to one kind does not affect the
+/// others.
 struct WorldRandom {
     var boots: SeededGenerator
     var disks: SeededGenerator

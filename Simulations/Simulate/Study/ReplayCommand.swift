@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import SimulationHarness
 
-/// `simulate replay`: a cluster's recorded jobs under Magpie and under a central queue.
+/// `simulate replay`: replays a cluster's recorded jobs under Magpie and under a central queue.
 struct ReplayCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "replay",

@@ -76,7 +76,7 @@ struct StudyNode {
     /// Whether the node is a mapping.
     var isMapping: Bool { node.mapping != nil }
 
-    /// The parts of a list, of which there is at least one.
+    /// The elements of a list, which must not be empty.
     func list(max bound: Int) throws -> [StudyNode] {
         guard case .sequence(let sequence) = node else {
             throw failure("must be a list: [a, b], or lines that begin with '- '")

@@ -85,7 +85,9 @@ struct StudyPlotReader {
         }
     }
 
-    /// The default series: the policy, except for timelines and when policies are the rows.
+    /// The default variable that splits a plot into series.
+    ///
+    /// It is the policy, except in timelines and in plots whose rows are the policies.
     private func usualSeries(_ kind: StudyFigure.Kind) -> String? {
         switch kind {
         case .dots(let rows, _): rows == StudyPlan.policyName ? nil : StudyPlan.policyName

@@ -33,7 +33,8 @@ final class StudyProgress: @unchecked Sendable {
         self.total = total
         known = total - trials.count
         weight = trials.reduce(0) { $0 + StudyProgress.weight(of: $1) }
-        // A source that was never resumed can't be released.
+        // Create the timer only for a terminal: releasing a dispatch source that was never resumed
+        // crashes.
         timer = isTerminal ? DispatchSource.makeTimerSource(queue: .global()) : nil
         timer?.setEventHandler { [weak self] in self?.draw() }
         timer?.schedule(deadline: .now(), repeating: .seconds(1))
@@ -77,8 +78,10 @@ final class StudyProgress: @unchecked Sendable {
         return "about \(Format.fixed(seconds / 3_600, 1)) h"
     }
 
-    /// A run's relative cost: in the whole core every node processes every task, while a reference
-    /// scheduler has no core.
+    /// Estimates a run's relative CPU cost.
+    ///
+    /// At full fidelity every node processes every task, so the cost grows with the node count. A
+    /// reference scheduler simulates no nodes, and is cheap.
     private static func weight(of trial: StudyTrial) -> Double {
         let tasks = Double(trial.study.drawnTaskCount)
         guard case .policy = trial.study.policy.kind else { return tasks * 0.03 }

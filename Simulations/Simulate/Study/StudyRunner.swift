@@ -39,7 +39,7 @@ struct StudyRunner {
         let behaviour = StudyTrial.behaviour
         let store = try StudyStore(
             path: folder.appendingPathComponent(StudyRunner.fileName).relativePath)
-        // A policy may not use a swept variable; such cells share one run.
+        // Cells that differ only in a swept variable that their policy ignores share one run.
         var cells: [String: [Int]] = [:]
         var records: [(cell: Int, record: StudyRecord)] = []
         var missing: [StudyTrial] = []
@@ -84,7 +84,8 @@ struct StudyRunner {
         return StudyOutcome(plan: plan, behaviour: behaviour, records: records)
     }
 
-    /// A behaviour digest per cell, from a probe run; cells with equal probes share one.
+    /// Computes each cell's behaviour digest by running its tiny probe study; equal probes run only
+    /// once.
     private func behaviours(of trials: [StudyTrial], _ common: UInt64) async -> [Int: UInt64] {
         var names: [Int: String] = [:]
         var probes: [String: StudyTrial] = [:]

@@ -49,7 +49,7 @@ struct TraceFile {
             "gzip cannot decompress it; is the file complete, and gzip installed?")
         guard (try? file.seek(toOffset: 0)) != nil, (try? gzip.run()) != nil else { throw problem }
         let data = Result { try content(of: output.fileHandleForReading) }
-        // Closing the pipe ends a gzip that has more to write.
+        // Close the pipe, so that gzip exits even if it has more to write.
         try? output.fileHandleForReading.close()
         gzip.waitUntilExit()
         if case .success = data, gzip.terminationStatus != 0 { throw problem }

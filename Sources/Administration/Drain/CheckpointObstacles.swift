@@ -9,7 +9,7 @@ struct CheckpointObstacles {
     let table: TaskTable
     let membership: Membership
 
-    /// Checkpoint failures that block a move; others are the program's fault, or end with it.
+    /// Failures that block a move; the others are the program's fault, or pass when it exits.
     private static let causes: Set<CheckpointFailure.Cause> = [
         .noSpace, .tooLarge, .failed, .timedOut, .notCopied,
     ]
@@ -28,7 +28,7 @@ struct CheckpointObstacles {
         if let own = membership.member(membership.id), has(.diskFailing, own) {
             return CheckpointFailure(.noSpace)
         }
-        // A peer over its blob budget still counts if this attempt was copied before.
+        // A peer with a full blob store counts only if this attempt already has a checkpoint.
         let wasCopied = register?.checkpoints.first?.token == attempt
         let hasKeeper = membership.members.contains { peer in
             peer.id != membership.id && (peer.state == .alive || peer.state == .suspect)

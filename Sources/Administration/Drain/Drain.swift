@@ -48,13 +48,13 @@ package struct Drain: Sendable {
 
     /// The delay before retrying to copy files that no peer accepted.
     private static let copyRetryInterval: Duration = .seconds(2)
-    /// The interval of the first leadership transfer attempts; later ones are rare, since each
-    /// stalls the lock.
+    /// The delay between the first leadership transfers; later ones are rare, as each stalls the
+    /// lock.
     private static let transferInterval: Duration = .seconds(2)
     private static let lateTransferInterval: Duration = .seconds(60)
-    /// The most leadership transfers to wait for; after that, the drain accepts an election.
+    /// The most leadership transfers to wait for; then the drain finishes while still leader.
     private static let transfersMax = 5
-    /// How long past the deadline checkpoints are retried, before clients are told to stop waiting.
+    /// How long after the deadline to retry checkpoints before reporting the drain as stalled.
     static let saveTimeMax: Duration = .seconds(30)
     private static let saveRetryInterval: Duration = .seconds(5)
 
@@ -66,7 +66,7 @@ package struct Drain: Sendable {
     private let gossipTime: Duration
     /// The persisted drain state, and the commands waiting for the disk.
     package var store: DrainStore
-    /// The drain in progress, to which the fields below belong.
+    /// The drain in progress, if any.
     private var current: NodeDrain?
     private var deadline: Instant?
     /// When the tasks that ran at the deadline were told to stop.
@@ -189,7 +189,7 @@ package struct Drain: Sendable {
                 context.trees.hasInventory || !context.trees.hasPeers
             else { return [] }
             handover = .files
-            // A whole rack may be going down, so draining nodes get copies only as a last resort.
+            // Copy to other draining nodes only as a last resort: a whole rack may be going down.
             let draining = context.membership.members.filter { $0.metadata.drain != nil }
             actions = [.trees(.handOver(avoiding: copyRounds == 0 ? draining.map(\.id) : []))]
         case .files:
@@ -205,11 +205,11 @@ package struct Drain: Sendable {
             if context.membership.aliveCount > 1 { gossipEnd = context.now + gossipTime }
             return store.markComplete() + follow(context)
         }
-        // The next step may be due already.
+        // Wake up again at once, since the next step may be ready.
         return actions + [.timer(.lifecycle(.drain), due: context.now + .milliseconds(1))]
     }
 
-    /// Ends a copy round; files of unfinished tasks block the drain while a peer could take them.
+    /// Ends a round of file copies, and repeats it while unfinished tasks' files lack a copy.
     private mutating func finishCopies(_ context: Context) -> [Action] {
         let unshared = context.membership.isLastMember ? [] : context.trees.unshared
         uncopiedCount = unshared.count

@@ -138,7 +138,7 @@ extension DrainStore.Asker {
         case .client(let request): return .reply(request, .drain(report))
         case .peer(let node, let number):
             var report = report
-            // Older nodes lack this field; `unmovable` lists the same tasks.
+            // Older nodes can't decode `unsaved`; `unmovable` lists the same tasks.
             if membership.member(node)?.metadata.features ?? .initial < .release4 {
                 report.unsaved = []
             }
@@ -157,7 +157,7 @@ extension DrainStore.Asker {
 extension NodeMetadata {
     /// This metadata with a drain added, and details dropped to fit the size limit.
     ///
-    /// The minimal drain state fits in the bytes freed by clearing `isEligible`.
+    /// Clearing `isEligible` frees enough bytes for a minimal drain.
     package func advertising(_ drain: NodeDrain?) -> NodeMetadata {
         guard let drain else { return self }
         var metadata = self

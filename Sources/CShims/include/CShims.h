@@ -33,8 +33,9 @@ int magpie_pidfd_open(pid_t pid);
 /// Attaches the calling thread to a process with ptrace, without stopping it; 0, or -1 and errno.
 int magpie_trace(pid_t pid, int stops_before_exit);
 
-/// Forwards signals to a traced process until it exits; its parent is notified when this thread
-/// ends. Returns the exit code or 128 plus the signal, even at PTRACE_EVENT_EXIT; -1 if untraced.
+/// Forwards signals to a traced process until it exits, or is about to (PTRACE_EVENT_EXIT). Returns
+/// the exit code, 128 plus the signal, or -1 if untraced. The process's parent is notified only
+/// when this thread ends.
 int magpie_await_traced_exit(pid_t pid);
 
 /// Makes a close-on-exec pipe; 0, or -1 and errno.
@@ -54,8 +55,7 @@ int magpie_add_unreachable_route(int socket, uint32_t address, uint32_t mask);
 /// failure.
 int magpie_connect(const char *path, int timeout);
 
-/// The PID that called listen() on a connected socket's peer, even if it has exited; -1 and errno
-/// on failure.
+/// The PID of the server behind a connected socket, even if it has exited; -1 and errno on failure.
 pid_t magpie_listener(int descriptor);
 
 /// Makes a non-blocking, close-on-exec eventfd; -1 and errno on failure.
@@ -77,7 +77,7 @@ int magpie_set_terminal_size(int descriptor, uint16_t rows, uint16_t columns);
 /// Blocks SIGPIPE in the calling thread, so writes fail with EPIPE.
 void magpie_block_broken_pipes(void);
 
-/// Seconds and nanoseconds of CLOCK_BOOTTIME as one count of nanoseconds.
+/// CLOCK_BOOTTIME in nanoseconds.
 int64_t magpie_boottime(void);
 
 /// Puts `directory` under a project quota of `bytes`; -1 and errno on failure. With 0 bytes the
@@ -100,8 +100,8 @@ ssize_t magpie_inotify_read(int descriptor, void *context,
 /// there is none.
 int64_t magpie_data_offset(int descriptor, int64_t offset);
 
-/// Frees the disk's blocks under `length` bytes from `offset` on; the file's size and other bytes stay;
-/// 0, or -1 and errno (some file systems can't).
+/// Frees the disk blocks of a byte range, keeping the file's size; 0, or -1 and errno (some file
+/// systems can't).
 int magpie_punch_hole(const char *path, uint64_t offset, uint64_t length);
 
 /// Allocates disk blocks for a range of a file, whose size stays; 0, or -1 and errno (some file

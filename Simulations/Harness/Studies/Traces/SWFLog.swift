@@ -6,7 +6,8 @@
 /// Source: Chapin et al., "Benchmarks and Standards for the Evaluation of Parallel Job Schedulers"
 /// (JSSPP 1999).
 package struct SWFLog: Sendable {
-    /// What a replay reads of a line; times are seconds, and `nil` is unknown.
+    /// The fields of a job's line that a replay uses; times are in seconds, and `nil` means
+    /// unknown.
     struct Record: Sendable {
         var submitted: Double?
         var runTime: Double?
@@ -49,7 +50,8 @@ package struct SWFLog: Sendable {
         if [".swf", ".swf.gz"].contains(where: path.lowercased().hasSuffix) { return true }
         let start = lines(of: Array(text.utf8.prefix(4_096)))
         guard let first = start.lazy.map(words).first(where: { !$0.isEmpty }) else { return false }
-        // Sparrow's line for 15 tasks has 18 numbers, too.
+        // An SWF line has 18 numbers. So has a line in Sparrow's trace format for a job of 15
+        // tasks, which is told apart by the 15 in its second field.
         return first[0].first == UInt8(ascii: ";")
             || first.count == fieldNames.count && !first[1].elementsEqual("15".utf8)
                 && first.allSatisfy { number($0) != nil }
@@ -79,7 +81,7 @@ package struct SWFLog: Sendable {
         guard !records.isEmpty else { throw StudyError("the trace has no jobs") }
     }
 
-    /// The most memory that a job asked for with each processor, in bytes.
+    /// The largest memory request per processor of any job, in bytes.
     package var bytesPerProcessorMax: Double {
         1_024 * (records.lazy.compactMap(\.kibibytesPerProcessor).max() ?? 0)
     }
@@ -137,7 +139,9 @@ package struct SWFLog: Sendable {
 
     // MARK: Text
 
-    /// The lines, without a byte order mark; they end with LF, CR LF, or in a file without LF with CR.
+    /// Splits a file into lines, dropping any byte order mark.
+    ///
+    /// Lines end with LF or CR LF. In a file that has no LF, they end with CR.
     private static func lines(of bytes: [UInt8]) -> [Bytes] {
         let end: UInt8 = bytes.contains(10) ? 10 : 13
         return bytes.dropFirst(bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0)

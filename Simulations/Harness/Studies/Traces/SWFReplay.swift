@@ -47,7 +47,7 @@ struct SWFReplay {
         }
     }
 
-    /// The job of a record, unless it is left out.
+    /// Converts a record to a job; `nil` if the replay leaves the record out.
     private mutating func job(_ record: SWFLog.Record) throws(StudyError) -> StudyTrace.Job? {
         if record.isCanceled, record.runTime ?? 0 == 0 { return leaveOut(.neverStarted) }
         guard let runTime = record.runTime else { return leaveOut(.noRunTime) }

@@ -8,7 +8,7 @@ package import Model
 /// task count, mean seconds, seconds per task. Empty lines and lines that begin with `#` are
 /// skipped.
 package struct StudyTrace: Sendable {
-    /// A line: tasks that are submitted together.
+    /// One line of the trace: tasks that are submitted together.
     package struct Job: Hashable, Sendable {
         /// When it is submitted, in nanoseconds since the first one was.
         package var submitted: Int64
@@ -89,7 +89,7 @@ package struct StudyTrace: Sendable {
             }
         }
         guard !jobs.isEmpty else { throw StudyError("the trace has no tasks") }
-        // Stable, so that what is submitted at one time keeps its order.
+        // Sort stably, so that jobs with the same submission time keep their order.
         jobs = jobs.enumerated().sorted {
             ($0.element.submitted, $0.offset) < ($1.element.submitted, $1.offset)
         }.map(\.element)

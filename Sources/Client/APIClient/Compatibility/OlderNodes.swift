@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 import NIOHTTP1
 
-// Versions 0.1.0 and 0.2.0 send no subcode, and no version names a field, so messages are parsed.
+// Parses error messages: versions 0.1.0 and 0.2.0 send no subcode, and none sends a field name.
 extension ServerError {
     /// Whether the node has no such route.
     var isUnknownPath: Bool {
@@ -31,7 +31,7 @@ extension ServerError {
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
         (older.localFolder, older.localOptions) = (nil, nil)
-        // Version 0.4.0 accepts these fields, so drop them only on a second rejection.
+        // Version 0.4.0 accepts the next three fields, so drop them only on a second rejection.
         if older == spec {
             (older.localPaths, older.localHome, older.localVariables) = (nil, nil, nil)
         }

@@ -21,8 +21,7 @@ extension Connection {
         }
     }
 
-    /// Sends one request per named task, concurrently, so that canceling one task of a batch does
-    /// not let another start.
+    /// Sends one request per task, all at once, so that canceling one does not let the next start.
     ///
     /// - Throws: A single task's error; with several tasks, prints each error and exits with 1.
     package func askOfEach(

@@ -12,7 +12,7 @@ package struct Connection: Sendable {
     }
 
     private var target: Target
-    /// Receives each request's outcome, even when the connection is pinned to one node.
+    /// The failover state; it gets each request's outcome, even when pinned to one node.
     private let route: NodeRoute?
 
     /// The largest response that is buffered whole, in bytes.

@@ -8,7 +8,7 @@ import Synchronization
 
 /// The HTTP clients, cached for the lifetime of the process.
 ///
-/// A refused connection fails at once: callers that want to wait for a daemon retry explicitly.
+/// A refused connection fails at once; callers retry if they want to wait.
 enum HTTPClients {
     private struct Kind: Hashable {
         /// The node whose certificate is checked; `nil` without TLS.
@@ -122,8 +122,8 @@ enum HTTPClients {
 
     /// TCP keepalive options that end the connection when the node's machine is gone.
     ///
-    /// A machine that loses power closes no connection, so a reader would wait for ever. The daemon
-    /// itself is not probed: output may stall for as long as a user reads a page of it.
+    /// A machine that loses power closes no connection, so a reader would wait for ever. An idle
+    /// timeout would not do: output may stall while the user reads in a pager.
     static let lossOptions: [(ChannelOptions.Types.SocketOption, Int)] = [
         (.socketOption(.so_keepalive), 1),
         (.tcpOption(NIOBSDSocket.Option(rawValue: TCP_KEEPIDLE)), silenceSecondsMax),

@@ -9,7 +9,7 @@ final class IdleTimeoutHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer
 
-    /// The timeout is counted in this many ticks, so suspending the client costs one tick at most.
+    /// The ticks per timeout; a suspended client loses at most one tick of its timeout.
     static let partCount = 6
 
     private let part: TimeAmount

@@ -23,7 +23,7 @@ final class NodeRoute: Sendable {
     /// The routes by node list, shared so that a process logs in only once.
     private static let shared = Mutex<[[String]: NodeRoute]>([:])
 
-    /// How long after its last reply a node is used without a new probe; it may hang meanwhile.
+    /// How long after its last reply a node is used without a new check that it still answers.
     private static let answerAgeMax: Duration = .seconds(40)
     /// How long after a failover the new node may lag behind the previous one.
     private static let catchUpTimeMax: Duration = .seconds(10)

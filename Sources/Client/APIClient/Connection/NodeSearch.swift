@@ -32,7 +32,7 @@ struct NodeSearch {
 
     /// Returns the first node that answers.
     ///
-    /// ssh prompts for one host at a time, and only at startup: later input may be a task's.
+    /// ssh prompts for one host at a time, and only at startup, before a task may need stdin.
     mutating func run() async -> Found? {
         while !untried.isEmpty {
             if untried.count > 1 || earlier != nil, let found = await race() { return found }
@@ -86,8 +86,8 @@ struct NodeSearch {
         group.addTask { [earlier] in
             .tried(endpoint, await Self.probe(endpoint, after: earlier, prompts: prompts))
         }
-        // No timer for a local daemon: a dead one fails at once, and a busy one must not lose to
-        // another cluster's node.
+        // Wait for a local daemon without a timer: a dead one fails at once, and a busy one must
+        // not cause a failover to another cluster.
         guard earlier != nil || !endpoint.isOnThisMachine else { return }
         let time = endpoint.name == earlier?.endpoint.name ? Self.ownHeadStart : Self.headStart
         group.addTask {

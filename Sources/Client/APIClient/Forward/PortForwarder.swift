@@ -37,7 +37,7 @@ package final class PortForwarder: Sendable {
         for var mapping in mappings {
             let isChosen = mapping.local != 0
             mapping.local = try await listen(on: "127.0.0.1", mapping)
-            // Browsers try ::1 first for localhost, so another program there would get their requests.
+            // Bind ::1 too: browsers try it first for localhost, and could reach another program.
             _ = try await listen(on: "::1", mapping) { isChosen && $0 == EADDRINUSE }
             opened.append(mapping)
         }

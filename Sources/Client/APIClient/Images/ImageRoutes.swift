@@ -39,7 +39,7 @@ extension Connection {
     package func prepare(image: String, _ policy: PullPolicy) async throws {
         guard policy != .never, let name = ImageName(image) else { return }
         let lookup = try await lookUp(name)
-        // An older node has no lookup; if it lacks the image, its error says how to pull.
+        // Don't pull on an older node, which has no lookup; its error says how to pull.
         if policy == .missing, lookup == nil || lookup?.digest != nil { return }
         do {
             _ = try await pull(PullRequest(reference: image), of: name, lookup)

@@ -19,7 +19,7 @@ extension Connection {
             timeout: timeout)
     }
 
-    /// Whether work can start, and what is wrong; `withResults` counts the copies of unfetched results too.
+    /// The cluster's health; `withResults` also counts the copies of unfetched results.
     package func health(withResults: Bool = false) async throws -> HealthView {
         let route = APIPaths.clusterHealth + (withResults ? "?results=true" : "")
         return try await call(.GET, route, to: "report the cluster's health")

@@ -18,7 +18,7 @@ package struct FetchedResults: Sendable {
     private static let interval: Duration = .seconds(1)
     private static let answerWait: Duration = .seconds(5)
 
-    /// Takes the task's whole ID.
+    /// `task` must be the full ID, not a prefix.
     package init(of task: String, _ connection: Connection) {
         (self.task, self.connection) = (task, connection)
     }

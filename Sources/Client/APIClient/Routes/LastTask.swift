@@ -1,7 +1,7 @@
 import Console
 import ControlAPI
 
-/// What `@last` stands for: the task that was submitted last from this project, or else from this machine.
+/// Resolves `@last`: the latest task from this project, or else from this machine.
 enum LastTask {
     /// How many projects are remembered.
     private static let countMax = 64

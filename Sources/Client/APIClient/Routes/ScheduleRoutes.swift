@@ -38,7 +38,7 @@ extension Connection {
     private func call<Answer: Decodable>(_ method: HTTPMethod, of name: String, _ rest: String = "")
         async throws -> Answer
     {
-        // Partial IDs are valid names too, so one check covers both.
+        // This check accepts partial IDs too, since they are valid names.
         guard TaskFilter.isName(name) else {
             throw InvalidInput(
                 "\(Shell.quoted(name)) is not a schedule's name or ID; see: client schedule list")
