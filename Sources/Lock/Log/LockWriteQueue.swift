@@ -32,7 +32,7 @@ struct LockWriteQueue: Sendable {
     mutating func overwrite(row: [UInt8], with value: [UInt8], emit: (LockEffect) -> Void) {
         let write = DurableWrite.put(.session, key: row, value: value)
         if retryDue != nil, let index = pending.lastIndex(where: { $0.row == row }) {
-            // // The disk is failing, so replace the queued value.
+            // The disk is failing, so replace the queued value.
             pending[index].writes = [write]
         } else {
             append([write], row: row, emit: emit)
@@ -55,7 +55,7 @@ struct LockWriteQueue: Sendable {
     mutating func retryIfDue(at now: Instant, emit: (LockEffect) -> Void) {
         guard let due = retryDue, due <= now else { return }
         retryDue = nil
-        // // Keep only each row's newest value; a second may have been queued during the last try.
+        // Keep only each row's newest value; a second may have been queued during the last try.
         var rows: Set<[UInt8]> = []
         pending = pending.reversed().filter { write in
             write.row.map { rows.insert($0).inserted } ?? true

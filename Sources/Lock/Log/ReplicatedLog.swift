@@ -161,7 +161,7 @@ struct ReplicatedLog: Sendable {
         }
         appliedSizeBytes += bytes.count
         let opening = payload.request.operations.compactMap { operation -> SessionID? in
-            // // Omit sessions from earlier terms: an earlier leader may have granted them a longer
+            // Omit sessions from earlier terms: an earlier leader may have granted them a longer
             // lease than this leader would assume.
             guard case .openSession(let session, _, _, _) = operation, term == engine.term else {
                 return nil
@@ -171,7 +171,7 @@ struct ReplicatedLog: Sendable {
         let before = clock(at: now)
         var notices: [LockTable.Notice] = []
         let results = table.apply(payload, index: index) { notices.append($0) }
-        // // Followers set their clock to the entry's stamp. The leader keeps its own clock, which
+        // Followers set their clock to the entry's stamp. The leader keeps its own clock, which
         // ran on during the commit.
         let lead = isLeading && before > table.clock ? before - table.clock : 0
         resetClock(at: now - .nanoseconds(Int64(clamping: lead)))

@@ -18,7 +18,7 @@ struct ForcedGeneration: Sendable {
     static func drawNumber(
         after log: ReplicatedLog, known: LockRecovery, using random: inout SeededGenerator
     ) -> UInt32? {
-        // // If the disk lost the generation number, take it from the known fencing tokens, and
+        // If the disk lost the generation number, take it from the known fencing tokens, and
         // skip far ahead in case a later generation issued no token.
         let highest = log.generation.addingReportingOverflow(GenerationGate.stepMax)
         let inTokens = known.generation(upTo: highest.overflow ? .max : highest.partialValue)

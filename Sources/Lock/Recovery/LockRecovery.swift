@@ -165,7 +165,7 @@ extension LockTable {
                 endWait(of: task, for: node)
                 lose(task, notice: notice)
             }
-            // // Also free an evicted node's claims, unless it has a session in this generation.
+            // Also free an evicted node's claims, unless it has a session in this generation.
             freeIfEvicted(node, notice: notice)
         }
         return .done

@@ -191,10 +191,10 @@ struct QuorumRecovery: Sendable {
         let present = voters.filter { voter in
             let since = idleSince(voter, voterCount: voters.count, at: now)
             let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
-            // // Only up-to-date voters get Raft messages, so only they can detect idle voters.
+            // Only up-to-date voters get Raft messages, so only they can detect idle voters.
             return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
         }
-        // // Refuse while a majority is reachable, unless this voter has lost committed entries.
+        // Refuse while a majority is reachable, unless this voter has lost committed entries.
         guard present.count <= voters.count / 2 || isVoter && isBehind else {
             return .voters(inReach: present.count, of: voters.count)
         }

@@ -117,7 +117,7 @@ struct RollbackGuard: Sendable {
         guard let until = grace?.until, until <= now else { return }
         grace = nil
         verifyLog(view: view, emit: emit)
-        // // A node that knows no other voter may have missed new ones, so keep their watermarks.
+        // A node that knows no other voter may have missed new ones, so keep their watermarks.
         if !view.knowsNoOtherVoter { unproven = [:] }
     }
 
@@ -203,7 +203,7 @@ struct RollbackGuard: Sendable {
             guard !mutation.isOn(.leadsBehind) else { return .deliver }
             let candidate = RaftLogEnd(term: term, index: index)
             if isBehind(candidate) { return .dropAndSendWatermark }
-            // // Drop only if a longer log than both is known; otherwise Raft's own check suffices.
+            // Drop only if a longer log than both is known; otherwise Raft's own check suffices.
             return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
         case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
             // The node may have learned during its campaign that its log lacks entries.

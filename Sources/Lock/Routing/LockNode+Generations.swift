@@ -76,7 +76,7 @@ extension LockNode {
         let wasLeader = isLeader
         recovery.abort(because: .survivor(sender), emit: emit)
         enter(generation, isForcedHere: false, at: now, emit: emit)
-        // // A wrong guess is harmless: the sender redirects to the leader.
+        // A wrong guess is harmless: the sender redirects to the leader.
         tracker.assumeLeader(sender)
         log.join(seed: random.next(), writes: &writes, at: now, emit: emit)
         if wasLeader { emit(.leaderChanged(nil)) }

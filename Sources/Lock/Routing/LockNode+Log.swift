@@ -16,7 +16,7 @@ extension LockNode {
     ) {
         let isTrusted = view.trusts(
             sender, term: message.term, engine: log.engine, isPolling: rollback.isPolling)
-        // // Ignore the message, but renew the lease to learn whether the sender is a new voter.
+        // Ignore the message, but renew the lease to learn whether the sender is a new voter.
         guard isTrusted else { return client.renewSoon(at: now) }
         recovery.markActive(sender)
         let screening = rollback.screen(message.content, logEnd: log.engine.logEnd)

@@ -7,7 +7,7 @@ extension LockNode {
         _ bytes: [UInt8], from sender: NodeID, via channel: Channel, at now: Instant,
         emit: (LockEffect) -> Void
     ) {
-        // // Ignore a duplicate node that has this node's ID.
+        // Ignore a duplicate node that has this node's ID.
         guard sender != id, var message = try? LockMessage(decoding: bytes) else { return }
         var generation: UInt32 = 1
         if case .ofGeneration(let later, let inner) = message {

@@ -101,7 +101,7 @@ extension BirthIntervals: WireCodable {
                 guard lower <= upper else { throw .malformed }
                 return lower...upper
             }
-            // // The ranges must be nonempty, sorted, and never touching.
+            // The ranges must be nonempty, sorted, and never touching.
             guard !ranges.isEmpty else { throw .notCanonical }
             for (left, right) in zip(ranges, ranges.dropFirst()) {
                 guard left.upperBound < .max, left.upperBound + 1 < right.lowerBound else {

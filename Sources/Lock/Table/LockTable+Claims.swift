@@ -27,7 +27,7 @@ extension LockTable {
             if mutation.isOn(.repeatsToken) {
                 granted = lastToken
             } else if granted <= lastToken {
-                // // This log entry has already granted and released the task, so its token is
+                // This log entry has already granted and released the task, so its token is
                 // used. Make the node retry in a later entry.
                 return .backingOff(.zero)
             }
@@ -92,7 +92,7 @@ extension LockTable {
         case .open(_, let birth, _, _):
             put(.closed(outcome, nil, birth: birth), for: task)
         case nil:
-            // // A task without an entry may already have been collected.
+            // A task without an entry may already have been collected.
             if isCollected(task, birth) { return .collected }
             guard !isFull else { return .backingOff(LockTable.fullTableBackoff) }
             put(.closed(outcome, nil, birth: birth), for: task)

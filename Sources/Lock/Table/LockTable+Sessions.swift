@@ -113,13 +113,13 @@ extension LockTable {
             }
         }
         notice(.expired(expired.node, session, void))
-        // // If the node is evicted, also free the claims that its earlier sessions left waiting.
+        // If the node is evicted, also free the claims that its earlier sessions left waiting.
         freeIfEvicted(expired.node, notice: notice)
         return .done
     }
 
     mutating func forget(_ node: NodeID, notice: (Notice) -> Void) -> LockResult {
-        // // During recovery, any node may still have a lease from the lost generation.
+        // During recovery, any node may still have a lease from the lost generation.
         guard !isRecovering else { return .alive }
         let living = sessions.filter { $0.value.node == node }.keys.sorted()
         guard living.isEmpty || mutation.isOn(.forgetsLiving) else { return .alive }

@@ -65,7 +65,7 @@ struct LeaderTracker: Sendable {
     mutating func leaderReported(_ voters: [NodeID], leader: NodeID, engine: RaftEngine) {
         hint = leader
         reportedVoters = voters
-        // // A learner cannot detect a silent leader, so its log always counts as outdated.
+        // A learner cannot detect a silent leader, so its log always counts as outdated.
         isLogOutdated = !engine.members.isVoter(id) || engine.leader != leader || isLeaderSilent
     }
 

@@ -76,7 +76,7 @@ struct QuorumView {
     /// which may be new voters. Their term is bounded, since the maximum term would end all
     /// elections.
     func trusts(_ sender: NodeID, term: UInt64, engine: RaftEngine, isPolling: Bool) -> Bool {
-        // // This mutation accepts messages from old generations, whose voters are unknown here.
+        // This mutation accepts messages from old generations, whose voters are unknown here.
         if mutation.isOn(.heedsOldGenerations) { return true }
         return engine.names(sender) || tracker.reportedVoters.contains(sender) || leader == sender
             || !knowsAllVoters(isPolling: isPolling) && term <= engine.term + Self.termStepMax
@@ -86,7 +86,7 @@ struct QuorumView {
     private func knowsAllVoters(isPolling: Bool) -> Bool {
         if isLeader { return true }
         guard isVoter else { return hasSession && hasReportedVoters }
-        // // A voter without a leader may have to elect an unknown node. But during the startup
+        // A voter without a leader may have to elect an unknown node. But during the startup
         // poll it first waits for the voters that it knows.
         return hearsLeader || isPolling && !knowsNoOtherVoter
     }

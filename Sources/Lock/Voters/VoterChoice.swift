@@ -39,7 +39,7 @@ package enum VoterChoice {
         let staying = situation.members.filter {
             $0.state != .left && !situation.leaving.contains($0.id)
         }
-        // // Treat a voter missing from the member list as dead; gossip may not have named it yet.
+        // Treat a voter missing from the member list as dead; gossip may not have named it yet.
         let silent = situation.voters.filter { voter in
             guard !situation.leaving.contains(voter) else { return false }
             guard let member = known[voter] else { return true }
@@ -62,10 +62,10 @@ package enum VoterChoice {
                 ? member.isInReach : member.state == .alive
         }
         fill(&seats, from: candidates, target: target, situation)
-        // // If replacements are lacking, keep silent voters, since they may return.
+        // If replacements are lacking, keep silent voters, since they may return.
         let missing = max(target - seats.chosen.count, 0)
         seats.chosen += silent.filter { !seats.chosen.contains($0) }.prefix(missing)
-        // // Drop one voter from an even count: it adds no fault tolerance, only more stalls.
+        // Drop one voter from an even count: it adds no fault tolerance, only more stalls.
         if seats.chosen.count.isMultiple(of: 2), seats.chosen.count > 0 {
             seats.chosen = Array(seats.byWorth(situation).prefix(seats.chosen.count - 1))
         }

@@ -61,7 +61,7 @@ package struct TieredSeries<Value: Equatable & Sendable>: Sendable {
         let past = now.milliseconds % Int64(tier.intervalSeconds * 1_000)
         var sample = TimeSeries.Sample(
             time: WallTime(milliseconds: now.milliseconds - past), value: value)
-        // // Merge with this interval's sample; drop later ones, left by a clock that was set back.
+        // Merge with this interval's sample; drop later ones, left by a clock that was set back.
         while let last = tier.samples.last, last.time >= sample.time {
             tier.samples.removeLast()
             if last.time == sample.time { sample.value = merge(last.value, value) }

@@ -78,7 +78,7 @@ package enum PeerMessage {
         case copyQuery = 9
         case usageQuery = 20
         case usageAnswer = 21
-        // // Kind 5 is retired: it was a signal without a reply.
+        // Kind 5 is retired: it was a signal without a reply.
         case signal = 22
         case signalAnswer = 23
         case forgotten = 24

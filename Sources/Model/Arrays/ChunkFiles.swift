@@ -41,7 +41,7 @@ package struct ChunkFiles: Sendable {
     /// One part for each chunk; the chunks of an array must come before those of its retry.
     package static func parts(of chunks: [ChunkFiles]) -> [OutputPart] {
         var parts: [OutputPart] = []
-        // // For each failed member, the positions in `parts` of the chunks in which it failed.
+        // For each failed member, the positions in `parts` of the chunks in which it failed.
         var failures: [UInt32: [Int]] = [:]
         for chunk in chunks {
             if !failures.isEmpty {

@@ -116,7 +116,7 @@ extension MemberIndices: CustomStringConvertible {
     package var description: String {
         var ranges: [(first: UInt32, last: UInt32, step: UInt32)] = []
         for run in runs {
-            // // Print `1-5:4` as `1,5`, so that the 5 can start the next range.
+            // Print `1-5:4` as `1,5`, so that the 5 can start the next range.
             let parts: [(UInt32, UInt32, UInt32)] =
                 run.count == 2 && run.step > 1
                 ? [run.first, run.last].map { ($0, $0, 1) }

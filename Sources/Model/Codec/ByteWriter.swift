@@ -110,7 +110,7 @@ public struct ByteWriter: Sendable {
     /// Makes room for a size of more than one byte, and writes it.
     @usableFromInline
     mutating func insertSize(_ sizeBytes: Int, before start: Int) {
-        // // Append the size, then move it in front of the content.
+        // Append the size, then move it in front of the content.
         let end = written.count
         varint(UInt64(sizeBytes))
         let taken = written.count - end

@@ -22,7 +22,7 @@ package struct FrameSplitter: Sendable {
 
     /// Buffers received bytes.
     package mutating func append(_ part: some Sequence<UInt8>) {
-        // // Dropping the consumed bytes is cheap: at most a partial frame follows.
+        // Dropping the consumed bytes is cheap: at most a partial frame follows.
         bytes.removeFirst(position)
         position = 0
         bytes.append(contentsOf: part)

@@ -10,7 +10,7 @@ extension WireCodable {
     /// The whole encoding of this value.
     @inlinable
     public var encoded: [UInt8] {
-        // // 96 bytes fit most values, and save about six reallocations.
+        // 96 bytes fit most values, and save about six reallocations.
         var writer = ByteWriter(reservingBytes: 96)
         encode(into: &writer)
         return writer.bytes

@@ -117,7 +117,7 @@ package enum AttemptFact: String, Sendable {
         var parts = reason.split(separator: "; ").map(String.init)
         guard let index = parts.firstIndex(where: isSaid) else { return (reason, nil) }
         let remark = parts.remove(at: index)
-        // // Drop "exited with code N", which nodes add only to introduce a remark.
+        // Drop "exited with code N", which nodes add only to introduce a remark.
         if parts == ["exited with code \(exitCode ?? 0)"] { parts = [] }
         return (parts.joined(separator: "; "), remark)
     }

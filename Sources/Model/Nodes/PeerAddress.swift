@@ -33,7 +33,7 @@ public struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertib
         let groups = stride(from: 0, to: 16, by: 2).map { offset in
             UInt16(ip[offset]) << 8 | UInt16(ip[offset + 1])
         }
-        // // Find the first longest run of two or more zero groups, to write as `::`.
+        // Find the first longest run of two or more zero groups, to write as `::`.
         var zeros = 0..<0
         var start = 0
         for index in groups.indices {

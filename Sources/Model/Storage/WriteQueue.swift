@@ -80,7 +80,7 @@ package struct WriteQueue: Sendable {
         waiting.removeFirst(taken)
         guard !batch.isEmpty else { return nil }
         if let failure, !mutation.isOn(.goesOnAfterFailure) {
-            // // Count each rejected batch as a new failure, so writes resume only once the core
+            // Count each rejected batch as a new failure, so writes resume only once the core
             // knows.
             fail(failure.description)
             return .tell(answer(batch, self.failure))

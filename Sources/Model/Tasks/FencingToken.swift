@@ -2,7 +2,7 @@
 ///
 /// Source: `Docs/Internals/Safety.md`, rule "Token"; Kleppmann, "How to do distributed locking" (2016).
 public struct FencingToken: Hashable, Comparable, Sendable, CustomStringConvertible {
-    // // `index` is declared first, so that a token has no padding in memory.
+    // `index` is declared first, so that a token has no padding in memory.
     /// The index of the log entry that granted the claim.
     public var index: UInt64
     /// The lock's generation; rises only when an operator forces a new quorum.
