@@ -10,7 +10,7 @@ package enum NodeMutation: String, MutationSwitch {
     case failsDisplacedTasks
     /// Treats all devices as free after a daemon restart.
     case forgetsInheritedDevices
-    /// Reserves no named resources for the containers of an earlier daemon.
+    /// Treats all `--resource` counts as free after a daemon restart.
     case forgetsInheritedCounts
     /// Omits the outputs when closing a task with the outcome that a lost holder reported.
     case closesWithoutOutputs

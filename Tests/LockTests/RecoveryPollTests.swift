@@ -123,7 +123,7 @@ import Testing
         #expect(isOne)
         #expect(leaders(of: bench).count == 1)
         #expect(bench.record.otherLocks[firsts[1 - winner]] == true)
-        // The claims that the losing lock had granted are free again.
+        // Two quorums were forced; the claims that the losing one had granted are free again.
         #expect(bench.machines[firsts[winner]]?.running.count == 1)
         #expect(bench.machines[firsts[1 - winner]]?.running.isEmpty == true)
         bench.acquire(firsts[winner], [firsts[1 - winner]])

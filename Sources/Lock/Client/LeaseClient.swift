@@ -219,10 +219,10 @@ struct LeaseClient: Sendable {
 
     // MARK: Shortening the lease
 
-    /// Shortens the lease to end within the limit's length from now, and notifies the guard.
+    /// Shortens the lease to end within `limit.length` from now, and notifies the guard.
     ///
-    /// Returns whether the end moved; if so, renew. It ignores a length below this node's own
-    /// setting, and a session restored from disk, which another process may hold too.
+    /// Returns whether the end moved, in which case the caller must renew. Does nothing for a length
+    /// below `leaseLength`, or for a session restored from disk, which another process may hold too.
     mutating func adopt(
         _ limit: LeaseLimit, writes: inout LockWriteQueue, at now: Instant,
         emit: (LockEffect) -> Void

@@ -74,7 +74,7 @@ package struct Eviction: Hashable, Sendable {
 }
 
 extension KeyRingChange: WireCodable {
-    /// Writes mark and change.
+    /// Writes `mark`, then `kind`.
     package func encode(into writer: inout ByteWriter) {
         mark.encode(into: &writer)
         kind.encode(into: &writer)

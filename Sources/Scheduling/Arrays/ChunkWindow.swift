@@ -17,7 +17,7 @@ struct ChunkWindow: Sendable {
 
     /// How often `gateEnd` is sampled; longer than most steal delays.
     private static let markInterval: Duration = .seconds(1)
-    /// With this many deferred chunks the node's table is far behind, and offers slow down.
+    /// If this many chunks still wait for their rows, the table lags, so chunks are offered slowly.
     private static let deferredCountHigh = 128
     /// Above `deferredCountHigh`, offers pause once per this many deferred chunks.
     private static let pauseEvery = 64

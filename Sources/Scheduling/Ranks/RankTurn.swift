@@ -39,7 +39,7 @@ struct RankTurn: Sendable {
         return isStale
     }
 
-    /// Marks the plan as stale during a round, and schedules another round.
+    /// Marks the plan as stale from within a scheduling round, and schedules the next round.
     mutating func invalidate(at now: Instant) {
         if invalidate() { nextDeadline = max(pauseEnd, now + .milliseconds(1)) }
     }

@@ -11,7 +11,8 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         /// From a task on this node; as the only copy, it is exempt from the budget and may use a
         /// little of the disk's reserve.
         case outputs
-        /// From a client or a peer. It is verified, and subject to the budget and the disk's reserve.
+        /// A tree from a client or peer; it is verified, and must fit within the store's budget and
+        /// above the disk's reserve.
         case transfer
         /// A transfer of a result that nobody has fetched; the default budget does not limit it.
         case result
