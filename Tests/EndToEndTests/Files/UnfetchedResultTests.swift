@@ -81,7 +81,7 @@ struct UnfetchedResultTests {
         try await TestCluster.run(of: 1) { cluster in
             try await shell(cluster).run(
                 Self.helpers + #"""
-                    failing() { strace -f -qq -o "$OWN/calls" -e "inject=$1:error=EIO" -e "trace=$1" "${@:2}"; }
+                    failing() { call=$1; shift; strace -f -qq -o "$OWN/calls" -e "inject=$call:error=EIO" -e "trace=$call" "$@"; }
                     exits 0 failing fsync client run --name few --download x sh -c 'echo 1 >x'
                     said 'Input/output error, so the results still count as unfetched'
                     exits 0 failing syncfs client run --name many --download 'y*' sh -c 'touch $(seq -f y%g 40)'
