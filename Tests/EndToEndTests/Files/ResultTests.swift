@@ -189,6 +189,12 @@ struct ResultTests {
                 [ "$(git rev-list --count HEAD)" = 2 ]; git fsck
                 """#),
             FileScenario(
+                "a folder that is copied to the name of a sent file goes beside it",
+                #"""
+                echo 1 >in; id=$(client run -d --here sh -c 'mkdir d; echo 2 >d/f'); client wait $id
+                exits 0 client cp $id:d in; said 'kept in'; holds in 1; holds in.task/f 2
+                """#),
+            FileScenario(
                 "a mount or a rollback that hides an input deletes nothing",
                 #"""
                 mkdir data ckpt; echo 1 >data/a; echo 1 >ckpt/old

@@ -49,7 +49,7 @@ struct RunCommand: SubmittingCommand {
               client run make test
               client run --dry-run python train.py
               client run -d --checkpoint ckpt python train.py
-              client run --upload data/ --download 'out/*.csv' ./train.py
+              client run --download 'out/*.csv' ./train.py
               client run -d --name build --cpus 2 --memory 1G make -j2
               client run -d --at 22:00 ./backup.sh
               client run -it --image alpine sh

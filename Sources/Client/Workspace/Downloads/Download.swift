@@ -246,6 +246,12 @@ package final class Download: @unchecked Sendable {
                 if liveSync?.isNews($0) != false { local.conflicts.add($0) }
             }
         }
+        // A folder that is given the name of a local file goes beside that file.
+        if selection.lastFile?.path != selection.subpath,
+            LocalPath(destination.path).type == S_IFREG
+        {
+            options.unchangedSinceNanoseconds = nil
+        }
         copiedCount += 1
         try DamagedFiles.merge(
             manifest.tree.digest, from: source, into: destination.path, options: options)
