@@ -38,6 +38,23 @@ def test_a_call_has_the_data_the_subfolder_and_the_variables(top, monkeypatch, o
         assert (top / "results/out").read_text() == "23"
 
 
+def test_a_call_has_the_paths_of_its_caller(top, monkeypatch):
+    Path("helper.py").write_text("def place():\n    return __file__\n")
+    monkeypatch.syspath_prepend(Path.cwd())
+
+    def work():
+        import helper
+
+        Path("../results/best").write_text("1")
+        os.symlink(Path("../results/best").resolve(), "../results/latest")
+        return Path.cwd(), Path.home(), helper.place()
+
+    with magpie.Executor(1, download="../results/latest") as cluster:
+        found = cluster.submit(work).result()
+    assert found == (Path.cwd(), Path.home(), str(Path("helper.py").resolve()))
+    assert (top / "results/latest").read_text() == "1"
+
+
 def test_a_caller_that_logs_to_a_tracker_keeps_its_worker(top, lasting_workers, capfd):
     with magpie.Executor(1) as cluster:
         workers = set()

@@ -1,5 +1,6 @@
 // The notes are records that each end with a NUL byte; `LeftoverNotes` of the runner reads them.
 //
+//     c        the program is a shell, whose children exited with 0 after the stop signal
 //     e        the program had exited when the stop came
 //     wPATH    this file was being written; without a path, a process was at work
 //     nINDEX   this member has left no result
@@ -235,3 +236,5 @@ void note_no_result(uint32_t index) {
 void note_open_files(void) { note_results('o', open_count_max); }
 
 void note_exit_before_stop(void) { note("e"); }
+
+void note_children_succeeded(void) { note("c"); }

@@ -38,3 +38,6 @@ void note_exit_before_stop(void);
 
 // Tells the runner that a member has left nothing that --download matches.
 void note_no_result(uint32_t index);
+
+// Tells the runner that the children of a shell exited with 0 after the stop signal.
+void note_children_succeeded(void);

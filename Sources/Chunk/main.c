@@ -35,6 +35,7 @@
 #include "parent.h"
 #include "process.h"
 #include "ranks.h"
+#include "shells.h"
 #include "system.h"
 
 struct member {
@@ -88,7 +89,9 @@ static void handle_signals(struct member *member) {
         }
         if (number == settings.stop_signal) is_stopped = true;
         if (member == NULL || member->code >= 0) continue;
-        kill(member->process, number);
+        bool stops = number == settings.stop_signal || number == SIGINT || number == SIGTERM || number == SIGHUP;
+        if (stops) signal_through_shells(member->process, number);
+        else kill(member->process, number);
         if (number != settings.stop_signal) continue;
         if (member->cause == cause_exited) member->cause = cause_stopped;
         // Log the summary now: the container is killed if the member outlasts the grace period.
@@ -103,7 +106,7 @@ static uint64_t enforce_timeout(struct member *member) {
     if (now >= member->stop_at) reap(member);
     if (member->code >= 0) return now;
     if (now >= member->stop_at) {
-        kill(member->process, settings.stop_signal);
+        signal_through_shells(member->process, settings.stop_signal);
         if (member->cause == cause_exited) member->cause = cause_timed_out;
         member->stop_at = UINT64_MAX;
         member->kill_at = now + settings.grace_ms;
@@ -127,6 +130,7 @@ static int forward(const struct member *member, int which) {
 static void serve(struct member *member, uint64_t due) {
     uint64_t flush_due = log_flush_if_due(), now = now_ms();
     if (flush_due < due) due = flush_due;
+    if (are_shells_waiting() && now + shell_look_ms < due) due = now + shell_look_ms;
     int wait_ms = due <= now ? 0 : due - now > INT_MAX ? INT_MAX : (int)(due - now);
     struct pollfd polled[] = {
         {member->pipes[0][0], POLLIN, 0}, {member->pipes[1][0], POLLIN, 0}, {signals, POLLIN, 0}};
@@ -181,6 +185,7 @@ static bool run_member(char **command) {
         member.code = failure.code;
     } else {
         while (member.code < 0) serve(&member, enforce_timeout(&member));
+        forget_shells();
         wait_for_leftovers(&member);
         end_leftovers(member.process);
     }

@@ -1,5 +1,6 @@
 // The program runs as it would without this parent: it leads a session, and has the same
-// descriptors and signal mask. The daemon signals it directly. This process has no other child; the
+// descriptors and signal mask. The daemon signals it directly, except to stop it.
+// This process has no other child; the
 // first process of the PID namespace reaps orphans.
 #define _GNU_SOURCE
 #include "parent.h"
@@ -14,6 +15,7 @@
 
 #include "leftovers.h"
 #include "process.h"
+#include "shells.h"
 
 // Whether this is the daemon's stop: sent from outside (PID 0), and queued, unlike users' signals.
 static bool is_stop(const siginfo_t *received) {
@@ -63,11 +65,13 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
     int status;
     while (waitpid(child, &status, WNOHANG) != child) {
         siginfo_t received;
-        if (sigwaitinfo(&all, &received) < 0) continue;
+        struct timespec look = {.tv_nsec = shell_look_ms * 1000 * 1000};
+        if (sigtimedwait(&all, &received, are_shells_waiting() ? &look : NULL) < 0) continue;
         is_stopped = is_stopped || is_stop(&received);
-        // The daemon signals this process only until it has found the child, so forward that.
-        if (received.si_code == SI_USER && received.si_pid == 0) kill(child, received.si_signo);
+        // The daemon sends stop signals here, and others only until it has found the child.
+        if (received.si_code == SI_USER && received.si_pid == 0) signal_through_shells(child, received.si_signo);
     }
+    if (have_children_succeeded()) note_children_succeeded();
     if (WIFSIGNALED(status)) return 128 + WTERMSIG(status);
     if (is_stopped || awaits_stop(0)) note_open_files();
     else wait_for_leftovers(grace_ms);

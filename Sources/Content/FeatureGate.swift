@@ -60,7 +60,8 @@ package struct FeatureGate: Sendable {
             .map { "\($0.name) (\($0.metadata.release))" }.sorted()
         let feature =
             switch level {
-            case .release5...: "tasks that need release 0.5.0"
+            case .release6...: "tasks that need release 0.6.0"
+            case .release5: "tasks that need release 0.5.0"
             case .release4: "tasks that need release 0.4.0"
             case .release3: "tasks that need release 0.3.0"
             case .schedules: "schedules or tasks with a start time"
@@ -133,6 +134,7 @@ package struct FeatureGate: Sendable {
 extension TaskSpec {
     /// The level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
+        guard !livesAtHome, homePaths.isEmpty else { return .release6 }
         guard onPartition != .pause, grid.isEmpty, !replacesInWords else { return .release5 }
         guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }
         guard !needsClientProgram, !hasIndexArgument else { return .release4 }

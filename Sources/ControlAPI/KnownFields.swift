@@ -86,7 +86,7 @@ extension SignalRequest: KnownFields {
 
 extension BlobList: KnownFields {
     /// The accepted JSON keys.
-    package static var fieldNames: Set<String> { ["digests", "software"] }
+    package static var fieldNames: Set<String> { ["digests", "software", "home"] }
 }
 
 extension TreeCopyRequest: KnownFields {

@@ -69,7 +69,8 @@ package final class ContainerRunner: @unchecked Sendable {
             directory: "\(data)/layers", isRoot: configuration.rootlessUser == nil)
         let (blobs, storing) = (self.images.blobs, LargeJobLimit())
         unpacked = UnpackedTrees(
-            dataDirectory: data, budgetBytes: configuration.unpackedSizeBytesMax)
+            dataDirectory: data, budgetBytes: configuration.unpackedSizeBytesMax,
+            homeCacheBytes: configuration.homeCacheSizeBytesMax)
         blobs.space.takeSpace(from: unpacked)
         work = try ContainerWork(
             bundles: bundles, quota: quota, blobs: blobs, trees: unpacked, storing: storing)
@@ -354,7 +355,9 @@ package final class ContainerRunner: @unchecked Sendable {
         switch action {
         case .perform(.create(let spec, let devices)): create(paths, spec, devices)
         case .perform(.start): start(paths)
-        case .perform(.signal(let signal)): runtime.processes.signal(paths, signal)
+        case .perform(.signal(let signal)):
+            runtime.processes.signal(
+                paths, signal, passesShells: [SIGHUP, SIGINT, SIGTERM].contains(signal))
         case .perform(.stop(let own)): workers.stop(paths, chosen: own)
         case .perform(.noteEnd(let cause)): paths.note(cause)
         case .perform(.kill): runtime.processes.endProgramFirst(paths)

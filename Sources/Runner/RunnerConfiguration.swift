@@ -49,6 +49,8 @@ package struct RunnerConfiguration: Sendable {
 
     /// The disk limit for unused unpacked trees; `nil` for a quarter of the disk.
     package var unpackedSizeBytesMax: UInt64?
+    /// The disk limit for the unused `~/.cache` folders of projects; `nil` for a tenth of the disk.
+    package var homeCacheSizeBytesMax: UInt64?
 
     /// The user who runs a rootless node; `nil` for root.
     package var rootlessUser = RootlessUser.current

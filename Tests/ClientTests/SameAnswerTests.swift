@@ -249,7 +249,7 @@ struct SameAnswerTests {
         ("cannot open file '/root/tools/align'", "--with ~/tools"),
         (
             "We couldn't connect to 'https://huggingface.co', nor find cached files",
-            "--with ~/.cache/huggingface"
+            "--with ~/.cache/huggingface/hub/models--abc"
         ),
         ("ModuleNotFoundError: No module named 'data'", "--upload data"),
         ("File \"<frozen os>\"\nKeyError: 'SEED'", "--env SEED"), ("KeyError: 'SEED'", nil),
@@ -262,7 +262,7 @@ struct SameAnswerTests {
         async throws
     {
         for name in ["data/a", "kept/a", "kept/.gitkeep"] { try home.write("project/\(name)") }
-        for name in ["tools/align", "libs/libz.so.9", ".cache/huggingface/hub/models--a/b"] {
+        for name in ["tools/align", "libs/libz.so.9", ".cache/huggingface/hub/models--abc/b"] {
             try home.write(name)
         }
         try home.write("project/.gitignore", ".venv\ndata\nkept/*\n!.gitkeep")

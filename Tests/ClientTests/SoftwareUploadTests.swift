@@ -33,7 +33,7 @@ struct SoftwareUploadTests {
                 let plan = try await RunPlan(
                     try run.request().checkedSpec(), run.request().files,
                     in: "\(home.path)/project", variables: [:],
-                    refusal: BlobAPI(connection).softwareRefusal)
+                    cluster: ClusterFacts(BlobAPI(connection)))
                 #expect(plan.uploads.software == nil && plan.notices.count == 1 && !isNamed)
             } catch let failure as ClientFailure {
                 #expect(isNamed && failure.code == 125)

@@ -54,6 +54,10 @@ import Testing
         "checkpoint":"a","more_checkpoints":% | [] ["b","."] ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"] null | ["/b"] [""] "b" ["b","b","b","b","b","b","b","b","b","b","b","b","b","b","b","b"]
         "more_checkpoints":% | [] null | ["b"]
         "local_paths":% | [] ["/a"] ["/a","/b","/c","/d"] null | ["a"] [""] ["/a","/b","/c","/d","/e"] "/a"
+        "at_home":% | true false null | 1
+        "home_paths":% | [] ["a"] ["a","b/c"] null | ["/a"] [""] "a"
+        "home_link":% | "/a" null | "a" ""
+        "cache_generation":% | 0 4294967295 null | -1 4294967296 "1"
         "local_home":% | "/a" null | "a" ""
         "local_variables":% | ["a="] null | ["a"] ["="]
         "delete":% | true false null | 1

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-/// Software folders are mounted read-only at the paths where the user has them.
+/// Software folders are mounted, under a private layer, at the paths where the user has them.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct SoftwareMountTests {
     private static let tool = """
@@ -25,13 +25,14 @@ struct SoftwareMountTests {
     }
 
     @Test(arguments: ["/home/a b/tools", "/usr/local/magpie-test/tools", "/work/src/.venv"])
-    func `a folder is read-only at its own path, first on the PATH, and no output`(path: String)
+    func `a folder is writable at its own path, first on the PATH, and no output`(path: String)
         async throws
     {
         try await RunnerBench.run { bench in
             let base = try task(
                 bench,
-                "tool; if touch '\(path)/new' 2>/dev/null; then exit 1; fi; ls /usr/local/bin >/dev/null",
+                "tool; [ ! -e '\(path)/new' ] || exit 1; ls /usr/local/bin >/dev/null; "
+                    + "if touch '\(path)/new' 2>/dev/null; then echo written; fi",
                 at: path)
             var specs = [base, base]
             specs[1].options.isRootReadOnly = true
@@ -45,7 +46,8 @@ struct SoftwareMountTests {
             }
             for spec in specs {
                 let (_, text, outputs) = try await bench.complete(spec)
-                #expect(text == "\(path)/bin/tool\n" && outputs.files == nil)
+                let written = spec.options.isRootReadOnly ? "" : "written\n"
+                #expect(text == "\(path)/bin/tool\n\(written)" && outputs.files == nil)
             }
         }
     }

@@ -16,6 +16,27 @@ extension SpecView {
             help: "The submitter's home folder. Each local path and installed folder below it is "
                 + "also linked below the task's home."),
         TaskOption(
+            "at_home", nil, view: \.atHome, spec: \.livesAtHome, type: .flag,
+            help:
+                "Also mount /work at the first of local_paths, and start there. Without an image, "
+                + "local_home is the task's home."),
+        TaskOption(
+            "home_paths", nil, view: \.homePaths, spec: \.homePaths,
+            type: OptionType<[String], [String]>.list(of: homePath).requiring(
+                { $0.count <= TaskSpec.homePathsMax },
+                else: { _ in "a task may have \(TaskSpec.homePathsMax) paths in the home" }
+            ).accepting("maxItems", TaskSpec.homePathsMax),
+            help: "With at_home, the paths relative to local_home that are part of the run. Among "
+                + "the inputs and outputs they lie in the folder .magpie-home."),
+        TaskOption(
+            "home_link", nil, view: \.homeLink, spec: \.homeLink, type: localPath,
+            help: "With at_home, the submitter's HOME, if that is a link to local_home."),
+        TaskOption(
+            "cache_generation", nil, view: \.cacheGeneration, spec: \.cacheGeneration,
+            type: .count(in: 0...UInt32.max),
+            help: "With at_home, keep ~/.cache on the node for later tasks of this submitter and "
+                + "folder. A task with a higher number starts it empty."),
+        TaskOption(
             "local_variables", nil, view: \.localVariables, spec: \.localVariables,
             type: .specList(of: .assignment(of: "KEY")),
             help: "Those settings of environment that the client chose, as KEY=VALUE. They are "
@@ -36,6 +57,13 @@ extension SpecView {
             apiHelp: "Tells the client that downloads the outputs to remove the inputs that the "
                 + "task has deleted."),
     ]
+
+    private static let homePath = OptionType<String, String>.text
+        .accepting("maxLength", TaskFiles.pathSizeBytesMax).accepting(pattern: "^[^/]")
+        .requiring(
+            { !$0.isEmpty && !$0.isAbsolutePath && $0.utf8.count <= TaskFiles.pathSizeBytesMax },
+            else: { _ in "expected a relative path of at most \(TaskFiles.pathSizeBytesMax) bytes" }
+        )
 
     private static let localPath = OptionType<String, String>.text
         .accepting("maxLength", TaskFiles.pathSizeBytesMax).accepting(pattern: "^/")

@@ -54,6 +54,14 @@ package struct SpecView: Hashable, Sendable {
     package var localPaths: [String]?
     /// The submitter's home folder.
     package var localHome: String?
+    /// Whether the task has its project at the first of `localPaths`, and `localHome` as its home.
+    package var atHome: Bool?
+    /// The paths below `localHome` that are part of the run.
+    package var homePaths: [String]?
+    /// The submitter's `HOME`, if that is a link to `localHome`.
+    package var homeLink: String?
+    /// The generation of the lasting `~/.cache`; absent for none.
+    package var cacheGeneration: UInt32?
     /// The `environment` entries that the client added itself.
     package var localVariables: [String]?
     /// The folder the task was submitted from.

@@ -106,14 +106,16 @@ package struct BlobList: Codable, Hashable, Sendable {
     package var digests: [String]
     /// In a request: whether the upload is for `SpecView.software`, which older nodes refuse.
     package var software: Bool?
+    /// In a request: whether the upload is for `SpecView.atHome`, which older nodes refuse.
+    package var home: Bool?
 
     /// The most digests in one request.
     package static let countMax = 4_096
 
     /// Makes a list.
-    package init(digests: [String], software: Bool? = nil) {
+    package init(digests: [String], software: Bool? = nil, home: Bool? = nil) {
         self.digests = digests
-        self.software = software
+        (self.software, self.home) = (software, home)
     }
 }
 

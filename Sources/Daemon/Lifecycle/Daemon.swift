@@ -217,6 +217,7 @@ enum Daemon {
             configuration.software = HostSoftware(settings.softwareFolders)
             configuration.logSizeBytesMax = settings.logSizeBytesMax
             configuration.unpackedSizeBytesMax = settings.unpackedSizeBytesMax
+            configuration.homeCacheSizeBytesMax = settings.homeCacheSizeBytesMax
             configuration.capabilitiesAllowed = settings.capabilitiesAllowed
             configuration.allowsHostNetwork = settings.allowsHostNetwork
             configuration.allowsOutboundNetwork = settings.allowsOutboundNetwork

@@ -285,6 +285,13 @@ struct DaemonOptionTable {
             """
     ) { try Quantities.bytes($0) }
 
+    let homeCacheSizeBytesMax = DaemonOption<UInt64?>(
+        "home-cache-max", value: "size", default: nil,
+        help: """
+            Disk space limit for the ~/.cache folders that projects keep on the node (default: a \
+            tenth of the data directory's file system). Those that tasks use always stay.
+            """
+    ) { try Quantities.bytes($0) }
     let defaultRegistry = DaemonOption<RegistryHost>(
         "default-registry", value: "host[:port]", default: .dockerHub,
         help: "Registry for short image names (default: docker.io)."

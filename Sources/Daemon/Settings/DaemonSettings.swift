@@ -46,6 +46,7 @@ struct DaemonSettings {
     var filesSizeBytesMax: UInt64?
     /// The disk limit for the cache of unpacked trees.
     var unpackedSizeBytesMax: UInt64?
+    var homeCacheSizeBytesMax: UInt64?
     /// The registry for short image names; `docker.io` by default.
     var defaultRegistry: RegistryHost
     var logLevel: Logger.Level
@@ -126,6 +127,7 @@ struct DaemonSettings {
         imageSizeBytesMax = try read(\.imageSizeBytesMax)
         filesSizeBytesMax = try read(\.filesSizeBytesMax)
         unpackedSizeBytesMax = try read(\.unpackedSizeBytesMax)
+        homeCacheSizeBytesMax = try read(\.homeCacheSizeBytesMax)
         defaultRegistry = try read(\.defaultRegistry)
         capacity = try Resources(
             cpuMillis: UInt32((read(\.cores) * 1_000).rounded()), memoryBytes: read(\.memoryBytes))

@@ -119,7 +119,7 @@ struct DataDirectory: ~Copyable {
             "api.sock", apiCertificateName, "\(apiCertificateName).new", apiTokensName,
             "\(apiTokensName).new",
             "blobs", "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
-            "empty-logs", "unstored", "unpacked", StartRecord.fileName,
+            "empty-logs", "unstored", "unpacked", "home-caches", StartRecord.fileName,
             "\(StartRecord.fileName).new",
             // Left by earlier builds.
             "machine-boot", "machine-boot.new",

@@ -16,17 +16,25 @@ package struct LinkResolver {
     private let target: (TreePath) -> [UInt8]?
 
     /// Reads links with `target`, which gets a path with resolved parents; `nil` means no link.
-    init(target: @escaping (TreePath) -> [UInt8]?) {
-        self.target = target
+    ///
+    /// An absolute target stays in the tree if it lies in `/work` or in one of `tops`.
+    init(tops: [String] = [], target: @escaping (TreePath) -> [UInt8]?) {
+        self.target = { path in
+            guard let text = target(path) else { return nil }
+            guard let top = tops.first(where: { (text + [.slash]).starts(with: "\($0)/".utf8) })
+            else { return text }
+            return Array(TaskFiles.directory.utf8) + text.dropFirst(top.utf8.count)
+        }
     }
 
     /// Follows the links of a tree.
-    package init(_ manifest: TreeManifest, from source: some BlobSource) throws {
+    package init(_ manifest: TreeManifest, from source: some BlobSource, tops: [String] = []) throws
+    {
         var targets: [TreePath: [UInt8]] = [:]
         try manifest.forEachEntry(from: source) {
             if $0.kind == .link { targets[$0.path] = $0.linkTarget }
         }
-        self.init { [targets] in targets[$0] }
+        self.init(tops: tops) { [targets] in targets[$0] }
     }
 
     /// Where the path leads; `nil` if that is outside `/work`, or the links form a loop.

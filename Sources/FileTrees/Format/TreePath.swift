@@ -135,3 +135,8 @@ extension UInt8 {
     static var newline: UInt8 { 0x0A }
     static var backslash: UInt8 { 0x5C }
 }
+
+extension TreePath {
+    /// The folder of a task's inputs and outputs that holds the paths from its submitter's home.
+    package static let taskHome = TreePath(unchecked: Array(TaskFiles.homeFolder.utf8))
+}

@@ -67,7 +67,7 @@ package struct DownloadGlobs: Sendable {
 
     /// Adds a literal path; returns `false` if it matched already.
     @discardableResult
-    mutating func add(_ path: TreePath) -> Bool {
+    package mutating func add(_ path: TreePath) -> Bool {
         guard !matches(path, isFolder: false) else { return false }
         paths.insert(path)
         var parent = path.parent

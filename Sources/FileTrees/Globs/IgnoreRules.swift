@@ -49,9 +49,7 @@ struct IgnoreRules {
         let answer = context?.answer(about: resolved, isTop: true, repository: topDepth.map(parent))
         self.context = context
         let top = topDepth.map(parent)
-        received = ReceivedFolder().flatMap {
-            top ?? $0.path == $0.path && $0.contains(resolved) ? $0 : nil
-        }
+        received = ReceivedFolder(around: resolved).flatMap { top ?? $0.path == $0.path ? $0 : nil }
         topDepth = topDepth ?? received?.path.split(separator: .slash).count
         path = parent(topDepth ?? chain.count)
         git = GitRules(top: path, depth: 0, excludesPath: answer?.excludesPath)

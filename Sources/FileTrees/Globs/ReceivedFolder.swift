@@ -3,21 +3,30 @@ import Model
 
 /// The `/work` of a head job, whose received files count as tracked by Git.
 struct ReceivedFolder: Sendable {
-    let path = Array(TaskFiles.directory.utf8)
+    /// `/work`, or the project's own path if that is how the folder was reached.
+    let path: [UInt8]
     /// A time after the files were unpacked, and before the program began.
     private let creation: timespec
 
     /// Marker files of Python environments, which are sent separately.
     private static let environmentMarks = ["pyvenv.cfg", "conda-meta"]
 
-    /// `nil` outside a task that can submit others.
-    init?() {
+    /// `nil` outside a task that can submit others, and if the real path `inner` is not in that folder.
+    init?(around inner: [UInt8]) {
         guard access(TaskClient.folder, F_OK) == 0, let devices = Self.status(Array("/dev".utf8))
         else { return nil }
-        creation = devices.st_ctim
+        let (work, names) = (
+            Self.status(Array(TaskFiles.directory.utf8)), inner.split(separator: .slash)
+        )
+        let folders = names.indices.map { names[...$0].flatMap { [.slash] + $0 } }
+        guard
+            let top = folders.first(where: {
+                Self.status($0).map { $0.st_dev == work?.st_dev && $0.st_ino == work?.st_ino }
+                    == true
+            })
+        else { return nil }
+        (path, creation) = (top, devices.st_ctim)
     }
-
-    func contains(_ other: [UInt8]) -> Bool { (other + [.slash]).starts(with: path + [.slash]) }
 
     /// Whether a file is unchanged since the task received it.
     func has(_ file: [UInt8]) -> Bool {

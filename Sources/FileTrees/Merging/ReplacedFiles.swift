@@ -5,12 +5,19 @@ import Glibc
 /// Each download that needs one gets a timestamped folder there, with the files at their paths.
 package final class ReplacedFiles {
     private var folder: OutputFolder?
+    /// The backups that these are a part of, the folder that has them, and the names of this part.
+    private var outer: (files: ReplacedFiles, destination: String, names: [String])?
 
     /// The most numbered names for downloads in one second, or versions of one path.
     private static let numberMax = 10_000
 
     /// Creates nothing until a file is kept.
     package init() {}
+
+    /// Keeps files from outside a `destination` in a subfolder of its backups.
+    package init(_ names: [String], among files: ReplacedFiles, in destination: String) {
+        outer = (files, destination, names)
+    }
 
     /// Keeps what a name holds now: as a hard link if it can, otherwise as a copy.
     ///
@@ -26,8 +33,10 @@ package final class ReplacedFiles {
         below destination: String
     ) throws(FileTreeError) -> String {
         do throws(FileTreeError) {
-            let top = try openFolder(below: destination)
+            let top = try (outer?.files ?? self).openFolder(
+                below: outer?.destination ?? destination)
             var place = top
+            for name in outer?.names ?? [] { place = try Self.enter(Array(name.utf8), in: place) }
             for name in names.dropLast() { place = try Self.enter(Array(name), in: place) }
             let keptName = try Self.freeName(like: Array(names.last ?? name[...]), in: place)
             let (source, target) = (FileName(name), FileName(keptName))

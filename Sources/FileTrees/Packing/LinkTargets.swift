@@ -5,13 +5,16 @@
 package struct LinkTargets {
     private let folder: String
     private let changes: PackSelection
+    private let tops: [String]
 
     /// How many levels of links inside targets are followed; each level costs a walk.
     private static let roundsMax = 8
 
     /// Takes a task's folder, and a selection that separates changed files from inputs.
-    package init(in folder: String, changes: PackSelection) {
-        (self.folder, self.changes) = (folder, changes)
+    ///
+    /// `tops` are the folder's other paths in the container, besides `/work`.
+    package init(in folder: String, changes: PackSelection, tops: [String] = []) {
+        (self.folder, self.changes, self.tops) = (folder, changes, tops)
     }
 
     /// Adds the targets of the selected links; a selection of changed files stays as it is.
@@ -24,7 +27,7 @@ package struct LinkTargets {
             guard !path.isRoot else { return selection }
             globs = DownloadGlobs(path: path)
         }
-        let resolver = LinkResolver(target: target(of:))
+        let resolver = LinkResolver(tops: tops, target: target(of:))
         var routes = globs.literalPaths.compactMap(resolver.resolve)
         // Add intermediate links last, or their whole targets would be added too.
         var passed: Set<TreePath> = []

@@ -15,6 +15,8 @@ package struct TaskFiles: Hashable, Sendable {
 
     /// Where the files are in the container.
     package static let directory = "/work"
+    /// The folder in `/work` that holds the task's home, if paths in that are part of the run.
+    package static let homeFolder = ".magpie-home"
     /// The most download patterns of one task.
     package static let downloadsMax = 1_024
     /// The longest pattern or program name.

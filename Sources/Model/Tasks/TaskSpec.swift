@@ -43,6 +43,14 @@ package struct TaskSpec: Hashable, Sendable {
     package var localPaths: [String] = []
     /// The submitter's home; folders sent from it get matching symlinks in the task's home.
     package var localHome: String?
+    /// Whether the task has its project at the first of `localPaths`, and `localHome` as its home.
+    package var livesAtHome = false
+    /// The paths below `localHome` that are part of the run, kept in `TaskFiles.homeFolder`.
+    package var homePaths: [String] = []
+    /// The submitter's `HOME`, if that is a link to `localHome`.
+    package var homeLink: String?
+    /// The generation of the lasting `~/.cache`; a higher one starts empty, and `nil` means no cache.
+    package var cacheGeneration: UInt32?
     /// The settings in `environment` that the client added; they are not secret.
     package var localVariables: [String] = []
     /// The folder from which a task with files was submitted.
@@ -143,6 +151,10 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(121, \.localFolder, .text(max: TaskFiles.pathSizeBytesMax)),
         .list(122, \.grid, of: text, max: Grid.nameCountMax),
         .list(123, \.localOptions, of: text, max: listCountMax),
+        .flag(124, \.livesAtHome),
+        .list(126, \.homePaths, of: .text(max: TaskFiles.pathSizeBytesMax), max: homePathsMax),
+        .optional(127, \.homeLink, .text(max: TaskFiles.pathSizeBytesMax)),
+        .optional(129, \.cacheGeneration, .varint32),
     ]
 
     /// The default patience.
@@ -154,6 +166,8 @@ package struct TaskSpec: Hashable, Sendable {
     package static let submitterSizeBytesMax = 256
     /// How many `localPaths` a task may have.
     package static let localPathsMax = 4
+    /// How many `homePaths` a task may have.
+    package static let homePathsMax = 256
     /// The priorities that a task may have; the default is 0.
     package static let priorities: ClosedRange<Int32> = -1_000...1_000
 

@@ -46,7 +46,7 @@ extension BundleWriter {
         let later = maps.prefix(1).map {
             "a read-only volume does not show what autofs mounts in \($0) later; name such a folder as the volume"
         }
-        return try checkDevices(plan) + later + (hidden.isEmpty ? [] : [work])
+        return try checkDevices(plan) + later + plan.home.notes + (hidden.isEmpty ? [] : [work])
     }
 
     /// Checks that the container has the system files that the task's software needs.

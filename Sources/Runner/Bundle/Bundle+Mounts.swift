@@ -8,16 +8,18 @@ extension BundleWriter {
         mounts += plan.hostBinds.map {
             mount($0, "bind", $0, readOnlyBind($0) + ["nosuid", "nodev"])
         }
-        let stacks = plan.stacks(paths).map {
-            mount(
-                Files.path($0.stack.target), "bind", $0.pin,
-                ["bind", "ro", "rprivate", "nosuid", "nodev"])
+        let stacks = plan.stacks(paths).enumerated().map { index, each in
+            let isWritable = index >= plan.software.extended.count && plan.software.isWritable
+            return mount(
+                Files.path(each.stack.target), "bind", each.pin,
+                ["bind", isWritable ? "rw" : "ro", "rprivate", "nosuid", "nodev"])
         }
         mounts += stacks.prefix(plan.software.extended.count)
         mounts += deviceMounts(plan, paths)
         if plan.work != nil {
             let options = ["rbind", "rw", "nosuid", "nodev"]
             mounts.append(mount(TaskFiles.directory, "bind", paths.workPin, options))
+            mounts += homeMounts(plan.home, paths)
         }
         for target in ContainerPlan.tmpfs(of: spec) {
             mounts.removeAll { $0.destination == target.target }
@@ -34,12 +36,48 @@ extension BundleWriter {
                     volume.target, "bind", paths.volume(index), options + ["nosuid", "nodev"]))
         }
         mounts += stacks.dropFirst(plan.software.extended.count)
+        mounts = mountingProjectTwice(mounts, plan)
         for (index, file) in plan.ownFiles.enumerated() {
             let access = file.target == LeftoverNotes.target ? "rw" : "ro"
             let options = ["bind", access, "nosuid", "nodev"]
             mounts.append(mount(file.target, "bind", paths.ownFile(index), options))
         }
         return mounts
+    }
+
+    private func homeMounts(_ home: TaskHome, _ paths: ContainerPaths) -> [OCIConfiguration.Mount] {
+        let options = ["bind", "rw", "rprivate", "nosuid", "nodev"]
+        var mounts: [OCIConfiguration.Mount] = []
+        if home.isInWork, let folder = home.folder {
+            // The project must not show the home's files, which it does not have on the user's machine.
+            let inside = "\(TaskFiles.directory)/\(TaskFiles.homeFolder)"
+            mounts = [
+                mount(Files.path(folder), "bind", paths.homePin, options),
+                mount(inside, "tmpfs", "tmpfs", ["ro", "nosuid", "nodev", "mode=755", "size=4k"]),
+            ]
+        }
+        if let cache = home.cache {
+            mounts.append(mount(Files.path(cache.target), "bind", paths.cachePin, options))
+        }
+        return mounts
+    }
+
+    /// Repeats `/work`, and every mount below it, at the project's own path.
+    private func mountingProjectTwice(_ mounts: [OCIConfiguration.Mount], _ plan: ContainerPlan)
+        -> [OCIConfiguration.Mount]
+    {
+        guard let project = plan.home.project, let work = plan.work?.target else { return mounts }
+        var (mounts, repeated) = (mounts, [OCIConfiguration.Mount]())
+        for (index, mount) in mounts.enumerated() {
+            guard let place = plan.tree.resolve(mount.destination), place.starts(with: work) else {
+                continue
+            }
+            mounts[index].destination = Files.path(place)
+            repeated.append(mount)
+            repeated[repeated.count - 1].destination = Files.path(
+                project + place.dropFirst(work.count))
+        }
+        return mounts + repeated
     }
 
     private func kernelMounts(_ spec: TaskSpec) -> [OCIConfiguration.Mount] {

@@ -9,7 +9,7 @@ struct CheckpointFolder: Sendable {
     private var scope: CheckpointScope
     let interval: Duration
     /// Where the container has `/work`, with all links resolved.
-    let mountPoint: String
+    private let mountPoint: String
     /// The checkpoint that was restored; `nil` if none was, or if `isFromRelease3`.
     let startTree: BlobDigest?
     /// Whether release 0.3.0 made the container, and recorded only its settings.
@@ -73,6 +73,9 @@ struct CheckpointFolder: Sendable {
 
     /// Whether a path is in the checkpoint's scope; ignore rules are not applied.
     func contains(_ other: TreePath) -> Bool { scope.contains(other) }
+
+    /// The paths under which the container shows `/work`.
+    var names: WorkNames { work.names ?? WorkNames(top: mountPoint) }
 
     // MARK: Before the task runs
 

@@ -26,18 +26,16 @@ struct FolderEnd {
         let stop = folder.stopTime ?? Files.written(paths.endCauseFile)
         wasStopped = stop != nil
         let exit = Files.written(paths.exitFile)
+        let (notes, names) = (LeftoverNotes(of: paths), folder.names)
         let isExitTrusted =
             switch occasion {
             case .periodic, .exited: workers?.isExitCodeBlind != true && !RankFolder(paths).isIdle
             case .failed: workers == nil && (stop == nil || open.unfinished == nil)
-            case .killed: false
+            // The stop signal kills a shell only after its children, whose exit is what counts.
+            case .killed: notes.haveChildrenExited && workers == nil
             }
         // A script that exits on the stop signal may leave a child that was still writing.
-        let top = "\(folder.mountPoint)/".utf8
-        let abandoned = (stop == nil ? [] : LeftoverNotes(of: paths).openFiles)
-            .compactMap {
-                $0.starts(with: top) ? TreePath(valid: Array($0.dropFirst(top.count))) : nil
-            }
+        let abandoned = (stop == nil ? [] : notes.openFiles).compactMap { names.path(of: $0) }
             .first { folder.contains($0) && !open.logs.contains($0) }
         isTrusted =
             isExitTrusted && abandoned == nil || workers?.vouches(forChangeAt: changed) == true

@@ -10,11 +10,9 @@ struct OpenWriters {
 
     /// Finds the files in `/proc`, which shows paths as the container sees them.
     init(among processes: [pid_t], in folder: CheckpointFolder) {
-        let top = Array("\(folder.mountPoint)/".utf8)
+        let names = folder.names
         func inFolder(_ name: some Collection<UInt8>) -> TreePath? {
-            guard name.starts(with: top) else { return nil }
-            return TreePath(valid: Array(name.dropFirst(top.count)))
-                .flatMap { folder.contains($0) ? $0 : nil }
+            names.path(of: name).flatMap { folder.contains($0) ? $0 : nil }
         }
         for process in processes {
             _ = Files.forEachEntry(in: "/proc/\(process)/fd") { number, _ in

@@ -48,6 +48,11 @@ struct ContainerPaths: Sendable {
     var memberCountMark: String { "\(log)/members" }
     /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
     var work: WorkFolder { WorkFolder(directory: "\(layer)/files", container: self) }
+    /// Has the private upper layer of each installed folder, as `INDEX/upper`.
+    var softwareLayers: String { "\(layer)/software" }
+    /// Where the launcher pins the task's home, and its lasting cache.
+    var homePin: String { "\(bundle)/home" }
+    var cachePin: String { "\(bundle)/cache" }
     /// Where the launcher bind-mounts `/work`; exists only if the container has one.
     var workPin: String { "\(bundle)/work" }
     /// A marker file, created before the runtime is asked to start the program.

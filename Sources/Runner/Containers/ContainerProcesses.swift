@@ -111,8 +111,10 @@ struct ContainerProcesses {
 
     // MARK: Ending
 
-    func signal(_ paths: ContainerPaths, _ signal: Int32) {
-        guard paths.sandbox != nil, let process = paths.program else { return }
+    /// Signals the program; with `passesShells`, its parent hands the signal on to a shell's children.
+    func signal(_ paths: ContainerPaths, _ signal: Int32, passesShells: Bool = false) {
+        let parent = passesShells && ![SIGKILL, SIGSTOP].contains(signal) ? paths.parent : nil
+        guard paths.sandbox != nil, let process = parent ?? paths.program else { return }
         if [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGKILL].contains(signal) { endWait(paths) }
         kill(process, signal)
         // Thaw after SIGKILL: on cgroup v1 a frozen process does not die until thawed.

@@ -9,6 +9,8 @@ struct LeftoverNotes {
 
     /// Whether the program had exited when the container was asked to stop.
     private(set) var hasExitedBeforeStop = false
+    /// Whether the program is a shell whose children all exited with 0 after the stop signal.
+    private(set) var haveChildrenExited = false
     /// The container path of a file that a killed process was writing; empty for none.
     private(set) var writtenFile: String?
     /// The files that were open for writing when a stop killed the program and its children.
@@ -23,6 +25,7 @@ struct LeftoverNotes {
         let bytes = Files.readInside(Self.upper(of: paths), Self.target, limit: Self.sizeBytesMax)
         for record in (bytes ?? []).split(separator: 0) {
             if record.elementsEqual("e".utf8) { hasExitedBeforeStop = true }
+            if record.elementsEqual("c".utf8) { haveChildrenExited = true }
             if record.first == UInt8(ascii: "o") { openFiles.append(Array(record.dropFirst())) }
             if record.first == UInt8(ascii: "n"),
                 let index = UInt32(String(decoding: record.dropFirst(), as: UTF8.self))

@@ -29,6 +29,9 @@ final class DiskSurvey {
     /// The container's start time; older files in `/work` are inputs.
     private let startedMilliseconds: Int64
     private var folders: [String]
+    /// The lasting `~/.cache`, until its walk begins.
+    private var cache: String?
+    private var isInCache = false
     private var walk: TreeWalk
     private var place: Place? = .log
     private var processes: [pid_t]
@@ -42,7 +45,9 @@ final class DiskSurvey {
         // Count overlayfs's `work` directory too, where it stages copied files.
         folders = [
             paths.work.root, paths.work.overlayWork, "\(paths.layer)/work", "\(paths.layer)/upper",
+            paths.softwareLayers,
         ]
+        cache = HomeCaches.folder(of: paths)
     }
 
     /// A folder's recursive disk usage; may block.
@@ -64,6 +69,9 @@ final class DiskSurvey {
             } else if let folder = folders.popLast() {
                 walk = TreeWalk(Array(folder.utf8), opensDirectories: false)
                 place = folders.isEmpty ? .work : nil
+            } else if let cache = cache.take() {
+                walk = TreeWalk(Array(cache.utf8), opensDirectories: false)
+                (place, isInCache) = (nil, true)
             } else {
                 isDone = true
             }
@@ -73,7 +81,7 @@ final class DiskSurvey {
     private func add(_ step: TreeWalk.Step) {
         let changed = step.status.st_ctim
         let milliseconds = Int64(changed.tv_sec) * 1_000 + Int64(changed.tv_nsec) / 1_000_000
-        guard place != .work || milliseconds >= startedMilliseconds else { return }
+        guard place != .work && !isInCache || milliseconds >= startedMilliseconds else { return }
         let links = step.status.isDirectory ? 1 : max(1, UInt64(step.status.st_nlink))
         let bytes = UInt64(step.status.st_blocks) * 512 / links
         total = Use(bytes: total.bytes + bytes, inodes: total.inodes + 1)

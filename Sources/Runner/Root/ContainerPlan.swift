@@ -20,6 +20,8 @@ struct ContainerPlan {
     private var inputs: Overlay?
     /// The task's installed folders, once they are unpacked.
     private(set) var software: SoftwareMounts
+    /// The places of a project's task: its project, home and cache.
+    private(set) var home: TaskHome
     /// Files of the node that are mounted last; read-only, except for `LeftoverNotes`.
     private(set) var ownFiles: [(source: String, target: String)] = []
 
@@ -30,25 +32,31 @@ struct ContainerPlan {
     ///   cannot be mounted.
     init(
         _ spec: TaskSpec, lower: String, hostBinds: [String], volumeSources: [String],
-        devices: DeviceEdits, workSource: String? = nil, softwareLayers: [[String]]? = nil
+        devices: DeviceEdits, workSource: String? = nil, staged: StagedFiles? = nil
     ) throws(RunnerError) {
-        self.spec = spec
         self.lower = lower
         self.hostBinds = hostBinds
-        software = SoftwareMounts(hostBinds: hostBinds)
+        software = SoftwareMounts(
+            hostBinds: hostBinds,
+            isWritable: staged?.canStack == true && !spec.options.isRootReadOnly)
         self.volumeSources = volumeSources
         self.devices = devices
         var tree = RootTree(lower, as: spec.account)
-        account = try TaskAccount(spec.options.user, in: tree)
+        let root = tree
         for path in hostBinds { tree.mount(Files.realPath(path), at: path, isReadOnly: true) }
+        home = TaskHome(for: spec, in: &tree)
+        account = try TaskAccount(spec.options.user, in: root, home: home.variable)
         self.devices.fit(into: &tree)
         work = try workSource.map { (source) throws(RunnerError) in
             try ContainerPlan.mountWork(source, in: &tree)
         }
-        let installed = softwareLayers == nil ? nil : spec.software
+        if let work { try home.mount(for: spec, work: work, in: &tree) }
+        self.spec = home.relocating(spec)
+        let installed = staged == nil ? nil : spec.software
         if let installed, let work {
             try software.addLinks(of: installed, to: &tree, work: work.target)
         }
+        if let cache = staged?.cache { home.mountCache(cache, for: spec, in: &tree) }
         let earlierCount = tree.mounts.count
         for tmpfs in ContainerPlan.tmpfs(of: spec) {
             tree.mount(nil, at: tmpfs.target, isReadOnly: false)
@@ -64,16 +72,17 @@ struct ContainerPlan {
                 "the \(above.source == nil ? "tmpfs" : "volume") at \(Files.path(above.target)) "
                     + "would hide the task's files in \(TaskFiles.directory); mount it elsewhere")
         }
-        if let installed, let softwareLayers {
+        if let installed, let staged {
             try software.addFolders(
-                of: installed, layers: softwareLayers, to: &tree, volumes: volumeSources)
+                of: installed, layers: staged.software, to: &tree, volumes: volumeSources,
+                home: home)
         }
         self.tree = tree
     }
 
     /// A copy of the plan with `folder` mounted at `/work` and a new spec.
     func mountingWork(
-        _ folder: WorkFolder, for spec: TaskSpec, softwareLayers: [[String]]? = nil
+        _ folder: WorkFolder, for spec: TaskSpec, staged: StagedFiles? = nil
     ) throws(ContainerFailure) -> ContainerPlan {
         do {
             let layers = folder.inputLayers
@@ -81,7 +90,7 @@ struct ContainerPlan {
             var plan = try ContainerPlan(
                 spec, lower: lower, hostBinds: hostBinds, volumeSources: volumeSources,
                 devices: devices, workSource: inputs?.path ?? Files.realPath(folder.root),
-                softwareLayers: softwareLayers)
+                staged: staged)
             plan.inputs = inputs
             return plan
         } catch {
@@ -119,4 +128,14 @@ struct ContainerPlan {
         }
         return mounts.sorted { $0.target < $1.target }
     }
+}
+
+/// What the node has prepared for a task besides its `/work`.
+struct StagedFiles {
+    /// The layers of each installed folder, topmost first.
+    var software: [[String]] = []
+    /// Whether this node can mount a writable layer over those.
+    var canStack = false
+    /// The folder of the lasting `~/.cache`, if the task gets one.
+    var cache: String?
 }

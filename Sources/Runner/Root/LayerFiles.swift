@@ -35,9 +35,20 @@ struct LayerFiles {
             chmod(tmp, 0o1777)
         }
         let user = plan.account.user
+        if let (place, target) = plan.home.link,
+            let parent = place.count == 1 ? upper : try makeDirectory(Files.path(place.dropLast()))
+        {
+            _ = symlink(target, "\(parent)/\(place.last ?? "")")
+        }
+        let ownHome = plan.home.variable == nil ? user.home : Files.path(plan.home.folder ?? [])
         // Ignore failure, as docker does: an image may name a home that cannot be created.
-        if plan.tree.entry(user.home) == nil, lower.entry(user.home) == nil,
-            let home = try? makeDirectory(user.home)
+        let isMissing = plan.tree.entry(ownHome) == nil && lower.entry(ownHome) == nil
+        // The submitter's home may be an empty `/root`, which the task's user must own.
+        let isEmpty =
+            plan.home.variable != nil && lower.entry(ownHome)?.isDirectory == true
+            && Files.names(in: plan.lower + ownHome).isEmpty
+        if isMissing || isEmpty,
+            let home = try? makeDirectory(ownHome)
         {
             _ = chown(home, user.user, user.group)
             chmod(home, 0o700)
@@ -47,8 +58,15 @@ struct LayerFiles {
         if plan.hasNotes { try LeftoverNotes.create(for: paths) }
         guard let work = plan.work else { return }
         var tree = plan.tree
-        for local in plan.spec.localPaths { link(local, to: Files.path(work.target), in: &tree) }
+        let top = Files.path(plan.home.project ?? work.target)
+        for local in plan.spec.localPaths { link(local, to: top, in: &tree) }
         linkBelowHome(in: &tree)
+        guard let cache = plan.home.cache else { return }
+        // The runtime would make the folders above a sent cache entry too, but owned by root.
+        for folder in plan.software.folders where folder.target.starts(with: cache.target) {
+            HomeCaches.makeFolders(
+                folder.target.dropFirst(cache.target.count), in: cache.source, for: user)
+        }
     }
 
     /// Makes paths uploaded from the submitter's home appear in the task's home, by symlinks.
@@ -88,7 +106,10 @@ struct LayerFiles {
 
     /// Whether a resolved path is in the writable layer rather than under a mount.
     private func isFree(_ place: ArraySlice<String>, _ tree: RootTree) -> Bool {
-        !["proc", "sys", "dev"].contains(place.first) && tree.holder(of: Array(place)) == nil
+        !["proc", "sys", "dev"].contains(place.first)
+            && tree.holder(of: Array(place)).map {
+                plan.home.isInWork && $0.target == plan.home.folder
+            } != false
     }
 
     private var files: [(name: String, content: [UInt8]?)] {
@@ -124,6 +145,9 @@ struct LayerFiles {
     /// - Returns: `nil` when the image has something other than a directory on the way.
     private func makeDirectory(_ path: String) throws(RunnerError) -> String? {
         guard let components = lower.resolve(path), !components.isEmpty else { return nil }
+        if let names = plan.home.pathInWork(components) {
+            return paths.work.makeFolders(names, for: plan)
+        }
         for depth in 1...components.count {
             let inside = Files.path(components[..<depth])
             let original = lower.entry(inside)

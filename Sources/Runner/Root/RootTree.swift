@@ -62,6 +62,11 @@ struct RootTree {
     /// Adds a link that is yet to be made.
     mutating func addLink(at resolved: [String], to target: String) { links[resolved] = target }
 
+    /// Whether a link is yet to be made at or below a resolved path.
+    func hasLink(below resolved: [String]) -> Bool {
+        links.keys.contains { $0.starts(with: resolved) }
+    }
+
     /// Where the link at a resolved path points; `nil` if there is none.
     func linkTarget(at resolved: [String]) -> String? {
         if let target = links[resolved] { return target }

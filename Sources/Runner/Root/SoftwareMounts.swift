@@ -3,7 +3,7 @@ import Model
 
 /// Where a task's installed folders and their links are in its container.
 struct SoftwareMounts {
-    /// Layers that the launcher stacks, and the runtime mounts read-only.
+    /// Layers that the launcher stacks, and the runtime mounts.
     struct Stack {
         let target: [String]
         /// The layers, topmost first.
@@ -25,9 +25,13 @@ struct SoftwareMounts {
     /// Keeps alive the overlays through which the container's `RootTree` reads the folders.
     private var views: [Overlay] = []
     private let hostBinds: [String]
+    /// Whether each folder gets a private upper layer, so that lock files work.
+    let isWritable: Bool
 
     /// Starts empty; `hostBinds` are the host directories mounted at their own paths.
-    init(hostBinds: [String]) { self.hostBinds = hostBinds }
+    init(hostBinds: [String], isWritable: Bool) {
+        (self.hostBinds, self.isWritable) = (hostBinds, isWritable)
+    }
 
     /// The links in `/work`, which do not count as outputs.
     var linksInWork: [[String]] { inWork.map(\.path) }
@@ -65,10 +69,13 @@ struct SoftwareMounts {
 
     /// Adds the folders, after all other mounts; `layers` has each folder's layers.
     mutating func addFolders(
-        of software: TaskSoftware, layers: [[String]], to tree: inout RootTree, volumes: [String]
+        of software: TaskSoftware, layers: [[String]], to tree: inout RootTree, volumes: [String],
+        home: TaskHome
     ) throws(RunnerError) {
         for link in inRoot {
-            guard let mount = tree.holder(of: link.path) else { continue }
+            guard let mount = tree.holder(of: link.path),
+                !(home.isInWork && mount.target == home.folder)
+            else { continue }
             throw RunnerError(
                 "the \(mount.source == nil ? "tmpfs" : "volume") at \(Files.path(mount.target)) "
                     + "would hide the link at \(Files.path(link.path)) that the environment "
@@ -99,7 +106,7 @@ struct SoftwareMounts {
             let view = try Overlay(layers: layers)
             views.append(view)
             folders.append(Stack(target: target, layers: layers))
-            tree.mount(view.path, at: folder.path, isReadOnly: true)
+            tree.mount(view.path, at: folder.path, isReadOnly: !isWritable)
         }
     }
 
@@ -158,6 +165,7 @@ struct SoftwareMounts {
             let parent = link.path.dropLast().dropFirst(workTarget.count)
             try make(link, in: paths.work.root + Files.path(parent))
         }
+        if isWritable { try makeUpperLayers(paths) }
         for stack in extensions(paths) {
             for (directory, addition) in inHost where directory == stack.target {
                 var parent = stack.layers[0]
@@ -168,6 +176,19 @@ struct SoftwareMounts {
                 }
                 try make(addition, in: parent)
             }
+        }
+    }
+
+    private func makeUpperLayers(_ paths: ContainerPaths) throws(RunnerError) {
+        for (index, folder) in folders.enumerated() {
+            let layer = "\(paths.softwareLayers)/\(index)"
+            for name in ["upper", "work"] { try Files.makeDirectory("\(layer)/\(name)") }
+            try Files.write(text: Files.path(folder.target), to: "\(layer)/place")
+            // An overlay shows the upper folder's owner, mode and time.
+            guard let top = Files.status(folder.layers[0]) else { continue }
+            _ = chown("\(layer)/upper", top.st_uid, top.st_gid)
+            chmod("\(layer)/upper", top.st_mode & 0o7777)
+            utimensat(AT_FDCWD, "\(layer)/upper", [top.st_atim, top.st_mtim], 0)
         }
     }
 }
@@ -194,9 +215,20 @@ extension ContainerPlan {
             ? ["--pin", Files.realPath(folder.root), paths.workPin]
             : ["--inputs", joined(layers), folder.root, folder.overlayWork, paths.workPin]
         for (index, (stack, pin)) in stacks(paths).enumerated() {
-            let option = index < software.extended.count ? "--stack" : "--own-stack"
-            arguments += [option, joined(stack.layers), pin]
+            let own = index - software.extended.count
+            guard own >= 0, software.isWritable else {
+                arguments += [own < 0 ? "--stack" : "--own-stack", joined(stack.layers), pin]
+                continue
+            }
+            let layer = "\(paths.softwareLayers)/\(own)"
+            arguments += ["--inputs", joined(stack.layers), "\(layer)/upper", "\(layer)/work", pin]
         }
+        if home.isInWork {
+            let source =
+                "\(Files.realPath(paths.bundle))/\(Files.components(paths.workPin).last ?? "")"
+            arguments += ["--pin", "\(source)/\(TaskFiles.homeFolder)", paths.homePin]
+        }
+        if let cache = home.cache { arguments += ["--pin", cache.source, paths.cachePin] }
         return arguments
     }
 }

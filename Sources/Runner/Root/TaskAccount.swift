@@ -14,8 +14,10 @@ struct TaskAccount {
     ///
     /// `tree.account`, if set, overrides `wanted`.
     ///
+    /// `own` replaces the user's home directory.
+    ///
     /// - Throws: `RunnerError` for a name that the tree does not know.
-    init(_ wanted: String?, in tree: RootTree) throws(RunnerError) {
+    init(_ wanted: String?, in tree: RootTree, home own: String? = nil) throws(RunnerError) {
         var user = ProcessUser.root
         if let account = tree.account {
             // The submitter controls this passwd file, so take only the home directory from it.
@@ -30,11 +32,12 @@ struct TaskAccount {
         // The user may exist only in a directory service such as LDAP.
         let known = tree.account.flatMap { NameService.user($0.user) }
         let name = known?.name ?? (user.user == 0 ? "root" : "user\(user.user)")
-        let home = known?.home ?? (user.user == 0 ? "/root" : "/home/\(name)")
-        passwd = TaskAccount.adding([user.user], to: "/etc/passwd", in: tree) {
+        let home = own ?? known?.home ?? (user.user == 0 ? "/root" : "/home/\(name)")
+        let added = TaskAccount.adding([user.user], to: "/etc/passwd", in: tree) {
             "\(name):x:\($0):\(user.group)::\(home):/bin/sh"
         }
-        if passwd != nil { user.home = home }
+        passwd = added ?? own.flatMap { TaskAccount.moving(user, to: $0, in: tree) }
+        if added != nil || own != nil { user.home = home }
         group = TaskAccount.adding(
             [user.group] + (tree.account?.otherGroups ?? []), to: "/etc/group", in: tree
         ) { id in
@@ -42,6 +45,23 @@ struct TaskAccount {
             return "\(known ?? (id == 0 ? "root" : "group\(id)")):x:\(id):"
         }
         self.user = user
+    }
+
+    /// The content of `/etc/passwd` with another home for a user; `nil` if nothing changes.
+    private static func moving(_ user: ProcessUser, to home: String, in tree: RootTree) -> [UInt8]?
+    {
+        let (newline, colon) = (UInt8(ascii: "\n"), UInt8(ascii: ":"))
+        guard user.home != home,
+            let content = tree.read("/etc/passwd", limit: UserLookup.fileSizeBytesMax),
+            content.count < UserLookup.fileSizeBytesMax
+        else { return nil }
+        return content.split(separator: newline).flatMap { line in
+            var fields = line.split(separator: colon, omittingEmptySubsequences: false)
+            if fields.count > 5, fields[2].elementsEqual("\(user.user)".utf8) {
+                fields[5] = ArraySlice(home.utf8)
+            }
+            return fields.joined(separator: [colon]) + [newline]
+        }
     }
 
     /// A passwd or group file with missing `ids` appended; `nil` if complete or too large.

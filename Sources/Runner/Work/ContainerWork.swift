@@ -9,6 +9,7 @@ struct ContainerWork {
     private let quota: DiskQuota
     private let blobs: BlobStore
     private let inputs: WorkInputs
+    private let caches: HomeCaches
     private let chunks: ChunkStager
     private let folders: WorkFolders
     private let outputs: WorkOutputs
@@ -20,6 +21,7 @@ struct ContainerWork {
         (self.bundles, self.quota, self.blobs) = (bundles, quota, blobs)
         let data = bundles.configuration.dataDirectory
         inputs = WorkInputs(blobs: blobs, trees: trees, bundles.configuration)
+        caches = trees.homeCaches
         chunks = ChunkStager(blobs: blobs, program: bundles.configuration.chunkProgram)
         folders = try WorkFolders(bundles.configuration)
         outputs = WorkOutputs(blobs: blobs, folders: folders, limit: storing, dataDirectory: data)
@@ -109,7 +111,7 @@ struct ContainerWork {
     /// Deletes what a container has written, but keeps outputs that are not stored yet.
     func emptyLayer(_ paths: ContainerPaths) {
         // Keep the rest of the layer: it is small, and needed to lift the quota.
-        Files.remove("\(paths.layer)/upper")
+        ["\(paths.layer)/upper", paths.softwareLayers].forEach(Files.remove)
         if paths.work.result == nil { kept.release(paths, mayHaveRun: paths.wasStarted) }
         removeFiles(paths)
     }
@@ -119,11 +121,14 @@ struct ContainerWork {
     {
         try quota.limitLayer(plan.spec, paths)
         let quotaBytes = quota.isEnforced ? plan.spec.options.diskBytes : nil
-        let software = try inputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
+        var staged = try inputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
+        staged.cache = try inputs.perform("prepare the task's cache", paths) {
+            try caches.acquire(for: plan, paths)
+        }
         // Only chunk 0 keeps the input notice: all chunks' are the same, and it costs memory.
         if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
         // Links among the inputs decide where the mounts below /work end up.
-        let plan = try plan.mountingWork(paths.work, for: plan.spec, softwareLayers: software)
+        let plan = try plan.mountingWork(paths.work, for: plan.spec, staged: staged)
         try bundles.checkProgram(plan)
         try paths.work.finish(plan)
         if !plan.spec.localPaths.isEmpty { try Files.write([], to: paths.hereMark) }

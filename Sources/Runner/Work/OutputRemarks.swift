@@ -36,7 +36,7 @@ struct OutputRemarks {
             if !file.isEmpty { tally.add(Array(file.utf8)) }
             remarks.append(OutputRemark(.killedWriter, detail: tally.text ?? ""))
         }
-        if isHere, let files = strayFiles().text {
+        if let files = strayFiles(isHere: isHere).text {
             remarks.append(OutputRemark(.strayFiles, detail: files))
         }
         if let locale = Files.read(paths.missingLocaleFile) {
@@ -52,25 +52,49 @@ struct OutputRemarks {
             }
     }
 
-    /// The non-empty files in the writable layer; empty ones may be mount points.
-    private func strayFiles() -> PathTally {
-        let upper = "\(paths.layer)/upper"
+    /// The files that the task wrote and that are discarded: in its root, its home and its sent folders.
+    private func strayFiles(isHere: Bool) -> PathTally {
         var files = PathTally()
-        var (pending, count) = ([""][...], 0)
-        while count < Self.searchedCountMax, let folder = pending.popFirst() {
-            for name in Files.names(in: upper + folder).sorted().prefix(Self.searchedCountMax)
-            where !name.hasPrefix(".") && name != "__pycache__"
-                && !(folder.isEmpty && Self.systemFolders.contains(name))
+        if isHere {
+            addFiles(in: "\(paths.layer)/upper", shownAt: "", to: &files) {
+                Self.systemFolders.contains($0)
+            }
+        }
+        if let named = paths.work.homePaths {
+            addFiles(in: "\(paths.work.root)/\(TreePath.taskHome)", shownAt: "~", to: &files) {
+                path in
+                guard let path = try? TreePath("\(TreePath.taskHome)/\(path)") else { return false }
+                return named.contains(path) || path.database.map(named.contains) == true
+            }
+        }
+        for layer in Files.names(in: paths.softwareLayers).sorted().map({
+            "\(paths.softwareLayers)/\($0)"
+        }) {
+            addFiles(in: "\(layer)/upper", shownAt: Files.text("\(layer)/place") ?? "", to: &files)
             {
-                count += 1
-                let path = "\(folder)/\(name)"
-                guard let status = Files.status(upper + path) else { continue }
-                if status.isDirectory { pending.append(path) }
-                if status.isFile, status.st_size > 0 {
-                    files.add(Array(path.utf8))
-                }
+                $0.hasSuffix(".lock") || $0.hasSuffix(".pid")
             }
         }
         return files
+    }
+
+    /// Adds the non-empty files below a folder; empty ones may be mount points.
+    private func addFiles(
+        in top: String, shownAt place: String, to files: inout PathTally,
+        skipping isSkipped: (String) -> Bool
+    ) {
+        guard Files.status(top)?.isDirectory == true else { return }
+        var (pending, count) = ([""][...], 0)
+        while count < Self.searchedCountMax, let folder = pending.popFirst() {
+            for name in Files.names(in: "\(top)/\(folder)").sorted().prefix(Self.searchedCountMax)
+            where !name.hasPrefix(".") && name != "__pycache__" && !isSkipped(folder + name) {
+                count += 1
+                guard let status = Files.status("\(top)/\(folder)\(name)") else { continue }
+                if status.isDirectory { pending.append("\(folder)\(name)/") }
+                if status.isFile, status.st_size > 0 {
+                    files.add(Array("\(place)/\(folder)\(name)".utf8))
+                }
+            }
+        }
     }
 }

@@ -29,6 +29,8 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     /// The smallest delta that may be a base for another; this keeps layer stacks shallow.
     private static let lastingLayerSizeBytesMin: UInt64 = 8 << 20
 
+    /// The other cache on this disk, which goes first when room is needed.
+    let homeCaches: HomeCaches
     private let dataDirectory: String
     private let directory: String
     private let trash: String
@@ -46,7 +48,8 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     static func directory(in dataDirectory: String) -> String { "\(dataDirectory)/unpacked" }
 
     /// Finds the trees of earlier daemons; a `nil` budget is a quarter of the file system.
-    init(dataDirectory: String, budgetBytes: UInt64?) {
+    init(dataDirectory: String, budgetBytes: UInt64?, homeCacheBytes: UInt64? = nil) {
+        homeCaches = HomeCaches(dataDirectory: dataDirectory, budgetBytes: homeCacheBytes)
         let top = UnpackedTrees.directory(in: dataDirectory)
         self.dataDirectory = dataDirectory
         directory = "\(top)/\(Files.bootID)"
@@ -179,8 +182,13 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
 
     // MARK: Removing trees
 
-    /// Removes unused trees, the least recently used first, while `isNeeded`; blocks.
+    /// Makes room while `isNeeded`: removes unused home caches, and then trees; blocks.
     func evict(while isNeeded: () -> Bool) {
+        if isNeeded() { homeCaches.evict(while: isNeeded) }
+        evictTrees(while: isNeeded)
+    }
+
+    private func evictTrees(while isNeeded: () -> Bool) {
         deleting.withLock {
             while isNeeded(), evictOne(usedBefore: .distantFuture) {}
         }
@@ -190,7 +198,9 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     func yieldSpace() -> Bool {
         guard isDiskShort else { return false }
         return condition.withLock {
-            guard !isYielding, oldestUnused(usedBefore: .distantFuture) != nil else {
+            guard !isYielding,
+                homeCaches.hasUnused || oldestUnused(usedBefore: .distantFuture) != nil
+            else {
                 return isYielding
             }
             isYielding = true
@@ -204,11 +214,12 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
 
     /// Enforces the size, count and age limits; blocks; call it every few seconds.
     func tidy() {
-        evict {
+        homeCaches.tidy()
+        evict { isDiskShort }
+        evictTrees {
             let usage = self.usage
             return usage.count > 0
-                && (usage.sizeBytes > usage.budgetBytes || usage.count > Self.countMax
-                    || isDiskShort)
+                && (usage.sizeBytes > usage.budgetBytes || usage.count > Self.countMax)
         }
         deleting.withLock {
             while evictOne(usedBefore: Date(timeIntervalSinceNow: -Self.idleTimeMax)) {}

@@ -23,6 +23,9 @@ struct WorkFolder: Sendable {
     var baseline: String { "\(directory)/baseline" }
     /// The file that lists the mount points below `/work`, each followed by a NUL byte.
     private var mountsFile: String { "\(directory)/mounts" }
+    private var namesFile: String { "\(directory)/names" }
+    private var homePathsFile: String { "\(directory)/home-paths" }
+    private static let homeFolder = TreePath.taskHome
     /// The file that records the stored outputs.
     private var resultFile: String { "\(directory)/result" }
 
@@ -68,26 +71,26 @@ struct WorkFolder: Sendable {
         let mountPoints = (plan.tree.mounts.map(\.target) + plan.software.linksInWork)
             .compactMap(plan.pathInWork)
         let start = plan.spec.workingDirectory.flatMap(plan.tree.resolve).flatMap(plan.pathInWork)
-        let user = plan.account.user
         let checkpoints = (plan.spec.checkpoint?.folders ?? [])
             .filter { $0 != CheckpointSpec.wholeWork }.map { Files.components($0) }
-        for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? []] + checkpoints {
-            // Follow no symlinks; the runtime reports any folder that cannot be created.
-            var made: [(path: String, input: stat)] = []
-            for depth in names.indices {
-                let inside = Files.path(names[...depth])
-                // Copy an input folder's mode and time, since the overlay shows the upper folder's.
-                let input = plan.work?.source.flatMap { Files.status($0 + inside) }
-                if let input, input.st_mode & S_IFMT != S_IFDIR { break }
-                if let own = Files.status(root + inside), own.st_mode & S_IFMT != S_IFDIR { break }
-                guard mkdir(root + inside, 0o755) == 0 else { continue }
-                _ = chown(root + inside, user.user, user.group)
-                chmod(root + inside, input?.st_mode ?? 0o755)
-                if let input { made.append((root + inside, input)) }
-            }
-            for (path, input) in made {
-                utimensat(AT_FDCWD, path, [input.st_atim, input.st_mtim], 0)
-            }
+        let named = plan.spec.homePaths.compactMap {
+            try? TreePath("\(TaskFiles.homeFolder)/\($0)")
+        }
+        .filter(Self.homeFolder.contains)
+        let inHome =
+            plan.home.isInWork
+            ? [[TaskFiles.homeFolder]] + named.map { Files.components("\($0.parent)") } : []
+        for names in mountPoints.map({ Array($0.dropLast()) }) + [start ?? []] + checkpoints
+            + inHome
+        {
+            _ = makeFolders(names, for: plan)
+        }
+        if let target = plan.work?.target {
+            try Files.write(
+                text: plan.home.names(ofWork: target).fields.joined(separator: "\0"), to: namesFile)
+        }
+        if plan.home.isInWork {
+            try Files.write(named.flatMap { $0.bytes + [0] }, to: homePathsFile)
         }
         if let spec = plan.spec.checkpoint, let target = plan.work?.target {
             try CheckpointFolder.record(spec, in: self, mountPoint: Files.path(target))
@@ -96,11 +99,52 @@ struct WorkFolder: Sendable {
         try Files.write(Array(record.utf8), to: mountsFile)
     }
 
+    /// Makes folders for the task's user before it runs, and follows no link.
+    ///
+    /// - Returns: The last folder's path on the node; `nil` if something else is in the way.
+    func makeFolders(_ names: [String], for plan: ContainerPlan) -> String? {
+        var made: [(path: String, input: stat)] = []
+        defer {
+            for (path, input) in made {
+                utimensat(AT_FDCWD, path, [input.st_atim, input.st_mtim], 0)
+            }
+        }
+        for depth in names.indices {
+            let inside = Files.path(names[...depth])
+            // An overlay shows the upper folder's mode and time, so those of an input are copied.
+            let input = plan.work?.source.flatMap { Files.status($0 + inside) }
+            guard input?.isDirectory != false, Files.status(root + inside)?.isDirectory != false
+            else { return nil }
+            guard mkdir(root + inside, 0o755) == 0 else { continue }
+            _ = chown(root + inside, plan.account.user.user, plan.account.user.group)
+            chmod(root + inside, input?.st_mode ?? 0o755)
+            if let input { made.append((root + inside, input)) }
+        }
+        return root + Files.path(names)
+    }
+
     // MARK: While and after it runs
+
+    /// The paths under which the container shows this folder; `nil` if an older release started it.
+    var names: WorkNames? {
+        Files.text(namesFile).map {
+            WorkNames(
+                fields: $0.split(separator: "\0", omittingEmptySubsequences: false).map(String.init)
+            )
+        }
+    }
+
+    /// The paths in the task's home that are part of the run; `nil` if its home is not in this folder.
+    var homePaths: [TreePath]? {
+        Files.read(homePathsFile)?.split(separator: 0).compactMap { TreePath(valid: Array($0)) }
+    }
 
     /// The selection of the task's outputs; `nil` for all new or changed files.
     func outputs(of files: TaskFiles) throws -> PackSelection? {
-        files.downloads.isEmpty ? nil : .matching(try DownloadGlobs(files.downloads))
+        guard !files.downloads.isEmpty else { return nil }
+        var globs = try DownloadGlobs(files.downloads)
+        for path in homePaths ?? [] { globs.add(path) }
+        return .matching(globs)
     }
 
     /// Packs a selection of the folder, without its mount points; links stay links.
@@ -129,7 +173,7 @@ struct WorkFolder: Sendable {
         default: options.filter = RestoredFiles(in: self)?.decide
         }
         func select(_ top: String, changes: PackSelection) throws -> Value {
-            options.selection = try LinkTargets(in: top, changes: changes)
+            options.selection = try LinkTargets(in: top, changes: changes, tops: names?.tops ?? [])
                 .adding(to: selection ?? changes)
             return try body(top, confined(options))
         }
@@ -207,10 +251,16 @@ struct WorkFolder: Sendable {
     func confined(_ options: PackOptions) -> PackOptions {
         var options = options
         options.isUntrusted = true
-        let mountPoints = self.mountPoints
-        guard !mountPoints.isEmpty else { return options }
+        let (mountPoints, homePaths) = (self.mountPoints, self.homePaths)
+        guard !mountPoints.isEmpty || homePaths != nil else { return options }
         options.filter = { [other = options.filter] path, status in
             if mountPoints.contains(path) { return .skip }
+            if let homePaths, Self.homeFolder.contains(path),
+                !homePaths.contains(where: { $0.contains(path) || $0 == path.database })
+            {
+                return status.kind == .folder && homePaths.contains(where: path.contains)
+                    ? .descend : .skip
+            }
             let isParent = status.kind == .folder && mountPoints.contains(where: path.contains)
             return max(isParent ? .descend : .include, other?(path, status) ?? .include)
         }

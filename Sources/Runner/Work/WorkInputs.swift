@@ -63,15 +63,15 @@ final class WorkInputs: Sendable {
     ///   - plan: The container's plan.
     ///   - id: The container.
     ///   - quotaBytes: The disk limit that is enforced on the folder, if there is one.
-    /// - Returns: The layers of each of its installed folders.
+    /// - Returns: Its installed folders.
     /// - Throws: `Failure`; part of the files may be left in the folder.
     func fill(
         _ folder: WorkFolder, for plan: ContainerPlan, id: ContainerID, quotaBytes: UInt64?
-    ) throws(Failure) -> [[String]] {
+    ) throws(Failure) -> StagedFiles {
         do {
             let owner = FileOwner(user: plan.account.user.user, group: plan.account.user.group)
             try folder.create(for: owner)
-            guard let files = plan.spec.files else { return [] }
+            guard let files = plan.spec.files else { return StagedFiles() }
             var options = UnpackOptions()
             options.owner = owner
             options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
@@ -102,7 +102,7 @@ final class WorkInputs: Sendable {
                 if plan.spec.owningTask != nil { try RestoredFiles.record(scope, in: folder) }
             }
             if let notice { try Files.write(Array(notice.utf8), to: folder.inputNoticeFile) }
-            return software
+            return StagedFiles(software: software, canStack: tryOverlay())
         } catch {
             let failure = classify(
                 error, "unpack the task's files", in: folder, hasQuota: quotaBytes != nil)

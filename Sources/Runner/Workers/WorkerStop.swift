@@ -39,7 +39,7 @@ struct WorkerStop {
                 didSignal()
                 return stopIfLingering(program)
             }
-            processes.signal(paths, signal)
+            processes.signal(paths, signal, passesShells: true)
             return didSignal()
         }
         // `magpie-idle` forwards the signal to all processes, so it is signaled last.

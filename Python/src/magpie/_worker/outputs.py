@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from .patterns import DownloadPattern
+from .places import in_work
 from .protocol import CALLS, WORK, Content
 from .watching import Watch
 
@@ -66,7 +67,7 @@ def _follow_links(paths: list[str]) -> tuple[set[str], tuple[str, ...]]:
     passed: set[str] = set()
     targets = []
     for path in paths:
-        links, target = _links_in(path), f"{os.path.realpath(path)}/"
+        links, target = _links_in(path), f"{in_work(os.path.realpath(path))}/"
         # A link to a folder above it would bring everything.
         if links and target.startswith(f"{WORK}/") and not links[0].startswith(target):
             passed.update(links)
@@ -179,7 +180,7 @@ class Batches:
         if os.path.islink(copy) or os.path.isfile(copy):
             os.unlink(copy)
         if is_link:
-            target = os.readlink(source)
+            target = in_work(os.readlink(source))
             is_inside = f"{target}/".startswith(f"{WORK}/")
             os.symlink(os.path.relpath(target, f"{source}/..") if is_inside else target, copy)
         elif is_folder:

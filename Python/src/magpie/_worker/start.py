@@ -19,5 +19,6 @@ if __name__ == "__main__":
     # The project joins the path afterwards, since its modules may hide the standard ones.
     sys.path[:] = [os.path.join(folder, "worker"), *own]
     main = importlib.import_module("_magpie_worker.main")
-    sys.path[:] = dict.fromkeys([*caller["path"], *own])
+    at_home = importlib.import_module("_magpie_worker.places").at_home
+    sys.path[:] = dict.fromkeys([*map(at_home, caller["path"]), *own])
     sys.exit(getattr(main, sys.argv[1])(sys.argv[2]))

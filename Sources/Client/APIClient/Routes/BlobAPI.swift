@@ -42,6 +42,16 @@ package struct BlobAPI: Sendable {
         }
     }
 
+    /// Why the cluster cannot give a task its submitter's paths and home; `nil` if it can.
+    package func homeRefusal() async throws -> String? {
+        do {
+            try await probe(software: nil, home: true)
+            return nil
+        } catch let error as ServerError where [400, 404, 405, 409].contains(error.status) {
+            return "some nodes run a version before 0.6.0"
+        }
+    }
+
     /// Why the cluster cannot run tasks with installed folders; `nil` if it can.
     package func softwareRefusal() async throws -> String? {
         do {
@@ -203,17 +213,20 @@ package struct BlobAPI: Sendable {
     }
 
     /// Probes the node with an empty blob query; fails at once if the connection is refused.
-    private func probe(software: Bool?) async throws {
+    private func probe(software: Bool?, home: Bool? = nil) async throws {
         do {
-            _ = try await askMissing([], software: software)
+            _ = try await askMissing([], software: software, home: home)
         } catch let error where error.isPassing && (error as? Unreachable)?.isRefused != true {
-            _ = try await repeating { try await askMissing([], software: software) }
+            _ = try await repeating { try await askMissing([], software: software, home: home) }
         }
     }
 
-    private func askMissing(_ digests: [String], software: Bool? = nil) async throws -> BlobList {
+    private func askMissing(_ digests: [String], software: Bool? = nil, home: Bool? = nil)
+        async throws -> BlobList
+    {
         try await connection.call(
-            .POST, APIPaths.missingBlobs, BlobList(digests: digests, software: software),
+            .POST, APIPaths.missingBlobs,
+            BlobList(digests: digests, software: software, home: home),
             timeout: digests.isEmpty ? Connection.answerWait : BlobAPI.blobWait)
     }
 

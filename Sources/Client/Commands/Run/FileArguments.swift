@@ -33,7 +33,8 @@ struct FileArguments: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Send an installed folder, such as a tool or an environment. The task sees it "
-                + "read-only at the same path, with its bin first on PATH. Repeatable.",
+                + "at the same path, with its bin first on PATH. What the task writes there does not come back. "
+                + "Repeatable.",
             valueName: "dir"))
     var with: [String] = []
     @Flag(
@@ -44,13 +45,17 @@ struct FileArguments: ParsableArguments {
     var withEnv = false
     @Flag(help: "Do not send an environment automatically.")
     var withoutEnv = false
+    @Flag(help: "In a project, start with an empty ~/.cache, and do not keep it on the node.")
+    var noCache = false
+    @Flag(help: "Empty the project's ~/.cache on each node, before its next task there.")
+    var clearCache = false
     @Option(for: \.checkpoint) var checkpoint: [String]
     @Option(for: \.checkpointEverySeconds) var checkpointEvery: String?
 
     func read(into request: inout RunRequest, in project: Project?) throws {
         let switches: KeyValuePairs = [
             "--here": here || project != nil, "--no-project": noProject, "--with-env": withEnv,
-            "--without-env": withoutEnv,
+            "--without-env": withoutEnv, "--no-cache": noCache,
         ]
         request.typedOptions += switches.filter(\.value).map(\.key) + upload.typed("--upload")
         request.typedOptions +=
@@ -63,6 +68,7 @@ struct FileArguments: ParsableArguments {
         (request.files.with, request.files.withEnv, request.files.withoutEnv) = (
             with, withEnv, withoutEnv
         )
+        (request.files.noCache, request.files.clearsCache) = (noCache, clearCache)
         try request.spec.set(\.delete, from: delete)
         try request.spec.set(\.checkpoint, from: checkpoint.first)
         try request.spec.set(\.moreCheckpoints, from: Array(checkpoint.dropFirst()))

@@ -89,7 +89,7 @@ struct CopyCommand: AsyncParsableCommand {
 
     /// The task and the path that `source` names.
     func parts() throws -> (task: String, path: String) {
-        guard let (task, path) = split(source) else {
+        guard let (task, typed) = split(source) else {
             throw ValidationError(
                 destination.flatMap(split) != nil
                     ? "Files can only be copied from a task: client cp TASK:[PATH] DEST. To send "
@@ -100,6 +100,7 @@ struct CopyCommand: AsyncParsableCommand {
         if let destination, split(destination)?.path == "" {
             throw ValidationError(refusal(ofSecond: destination))
         }
+        let path = TaskCopy.place(of: typed)
         guard destination != "" else { throw ValidationError("The destination is empty.") }
         do {
             if !path.isEmpty { _ = try TreePath(path) }

@@ -57,6 +57,7 @@ struct RetryCommand: AsyncParsableCommand {
         if task.spec?.files?.inputs != nil {
             UploadCacheFolder()?.copyRecord(of: task.id, for: reply.task.id)
         }
+        HomeRecords()?.copy(of: task, for: reply.task.id)
         Output.notice(reply.notice)
         Output.line(reply.task.id)
         await nameEdits(since: task, retry: reply.task.id, connection)

@@ -75,8 +75,11 @@ final class AttachedArray {
         }
         ended.spec = ended.spec ?? submission.request.spec
         let code = TaskEnd.code(of: ended, lacksOutput: output.printer.hasGap)
-        await submission.leftBehind?.show(for: ended, sentAs: submission.request.spec, connection)
-        await NetworkHint.show(for: ended, connection)
+        if await submission.leftBehind?.show(
+            for: ended, sentAs: submission.request.spec, connection) != true
+        {
+            await NetworkHint.show(for: ended, connection)
+        }
         if code == 0, LiveLine.isAvailable, let progress = ended.array {
             let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""
             Output.notice("\(ArrayText.counts(progress))\(time)")

@@ -54,8 +54,11 @@ struct AttachedRun {
         guard let ended = ending.task else { return }
         let code = TaskEnd.code(of: ended, lacksOutput: ending.lacksOutput)
         Output.notice(submission.explanation(for: ended))
-        await submission.leftBehind?.show(for: ended, sentAs: submission.request.spec, connection)
-        await NetworkHint.show(for: ended, connection)
+        if await submission.leftBehind?.show(
+            for: ended, sentAs: submission.request.spec, connection) != true
+        {
+            await NetworkHint.show(for: ended, connection)
+        }
         await waitForSecondCopy(of: ended)
         throw ClientExit(code == 0 ? fileCode ?? 0 : code)
     }

@@ -94,8 +94,7 @@ package struct RunRequest {
         try await connection.open()
         let api = BlobAPI(connection)
         let plan = try await RunPlan(
-            spec, files, choosesVariables: !isJob, refusal: api.softwareRefusal,
-            nodes: { (try? await connection.nodes()) ?? [] })
+            spec, files, choosesVariables: !isJob, cluster: ClusterFacts(api))
         plan.notices.forEach(Output.notice)
         if let image = spec.image { try await connection.prepare(image: image, pull ?? .missing) }
         // Create the ID first: downloads won't overwrite files edited after its timestamp.

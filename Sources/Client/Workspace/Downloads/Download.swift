@@ -32,6 +32,10 @@ package final class Download: @unchecked Sendable {
         var comparison: LocalComparison?
         /// The state of live sync, if this download continues it.
         var liveSync: LiveSyncFiles?
+        /// Where the files of the task's home go; if `nil`, they are copied as a folder like any other.
+        var home: HomeTargets?
+        /// Outside the project: the folder among the project's backups that gets every replaced file.
+        var backups: [String]?
         var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
     }
 
@@ -149,11 +153,10 @@ package final class Download: @unchecked Sendable {
                     prefetch.hasManifest(of: try files.tree().digest)
                 else { continue }
                 let (manifest, source) = try reader.open(files)
-                let selection = try FileSelection(
-                    request, in: manifest, from: source, omitting: part.omission)
+                let selection = try selection(of: part, manifest, source)
                 let blobs = try TreeUnpacker.blobs(
                     toMerge: manifest, from: source, into: destination.path,
-                    options: options(for: part, selection, hasEnded: false))
+                    options: options(for: part, selection, into: destination.path, hasEnded: false))
                 prefetch.plan(blobs, of: manifest.tree.digest)
             }
         } catch let error as Unreachable {
@@ -166,6 +169,7 @@ package final class Download: @unchecked Sendable {
             let isWhole = try await reader.blocking { [self] in
                 let marks = try reader.marks(of: part)
                 destination.comparison?.add(marks, from: part.marks)
+                if destination.home != nil { local.noteDeletions(inHome: marks) }
                 guard let files = part.files else { return false }
                 return try writing.withLock { _ in try write(part, files, marks) }
             }
@@ -207,23 +211,70 @@ package final class Download: @unchecked Sendable {
         if !unmatched.isEmpty {
             unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
         }
-        let selection = try FileSelection(
-            request, in: manifest, from: source, omitting: part.omission)
+        let selection = try selection(of: part, manifest, source)
         if selection.omitsGit, purpose != .liveSync { local.noteOmittedGit() }
         let untouchedCount = local.untouchedCount
-        if selection.entryCount > 0 { try unpack(selection, of: part, manifest, source, marks) }
+        if selection.entryCount > 0 {
+            try unpack(selection, of: part, into: destination, manifest, source, marks)
+        }
+        let isHomeWhole =
+            purpose == .liveSync ? false : try writeHome(of: part, manifest, source, marks)
         try part.checkSnapshot(for: request, manifest, source)
+        guard isHomeWhole else { return false }
         guard selection.isWhole, case .copy = purpose else { return selection.isWhole }
         let isCopied = !selection.omitsGit && local.untouchedCount == untouchedCount
         if !isCopied, task.results?.isAwaited == true || task.array != nil { local.noteLeftOut() }
         return isCopied
     }
 
+    private func selection(of part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader)
+        throws -> FileSelection
+    {
+        var omission = part.omission
+        if destination.home?.staysInside == false { omission.folders.append(.taskHome) }
+        return try FileSelection(
+            request, in: manifest, from: source, omitting: omission,
+            tops: task.spec?.localPaths ?? [])
+    }
+
+    /// Writes the files of the task's home to the paths that the user named; returns whether all had one.
+    private func writeHome(
+        of part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader,
+        _ marks: OutputMarks
+    ) throws -> Bool {
+        guard let home = destination.home else { return true }
+        let found = try home.find(in: manifest, from: source)
+        for path in found.paths {
+            let real = LocalPath(path.real)
+            // An existing folder is itself the destination, so that no link in it leads out of it.
+            let fills = real.type == S_IFDIR && real.linkTarget == nil
+            guard let place = path.place, let name = real.name else { continue }
+            let selection = try FileSelection(
+                .entry(place, name: name, fills: fills), in: manifest, from: source,
+                omitting: part.omission)
+            guard selection.entryCount > 0 else { continue }
+            let backups = ["home"] + LocalPath(path.name).names.dropLast(fills ? 0 : 1)
+            let target = Destination(
+                path: (fills ? real : real.parent).path + "/", backups: backups)
+            try unpack(selection, of: part, into: target, manifest, source, marks)
+        }
+        guard let file = found.stranded else { return true }
+        local.noteStranded(file, copiedTo: home.staysInside ? destination.path : nil)
+        return home.staysInside
+    }
+
     private func unpack(
-        _ selection: FileSelection, of part: ResultPart, _ manifest: TreeManifest,
+        _ selection: FileSelection, of part: ResultPart, into destination: Destination,
+        _ manifest: TreeManifest,
         _ source: BlobDownloader, _ marks: OutputMarks
     ) throws {
-        var options = options(for: part, selection, hasEnded: hasEnded)
+        var options = options(for: part, selection, into: destination.path, hasEnded: hasEnded)
+        if let names = destination.backups {
+            options.keepsAllReplaced = true
+            options.replaced = ReplacedFiles(
+                names, among: self.destination.comparison?.comparison.replaced ?? options.replaced,
+                in: self.destination.path)
+        }
         var patterns = task.spec?.files?.download
         if purpose == .run, case .all(let given) = request { patterns = given }
         options.heed(marks, patterns: patterns, destination.comparison)
@@ -232,7 +283,7 @@ package final class Download: @unchecked Sendable {
         defer { bar?.finish() }
         if case .copy = purpose { Output.notice(part.notice) }
         if let (_, indices) = part.share {
-            try share(&options, as: indices, part, manifest, source)
+            try share(&options, as: indices, in: destination, part, manifest, source)
         } else {
             let liveSync = destination.liveSync
             let sizeBytes = try liveSync?.narrow(&options, to: manifest, source, of: task)
@@ -257,10 +308,12 @@ package final class Download: @unchecked Sendable {
             manifest.tree.digest, from: source, into: destination.path, options: options)
     }
 
-    private func options(for part: ResultPart, _ selection: FileSelection, hasEnded: Bool)
+    private func options(
+        for part: ResultPart, _ selection: FileSelection, into path: String, hasEnded: Bool
+    )
         -> MergeOptions
     {
-        var options = local.options(for: selection, into: destination.path, hasEnded: hasEnded)
+        var options = local.options(for: selection, into: path, hasEnded: hasEnded)
         options.conflictSuffix +=
             part.share.map { "-\($0.indices.prefix(while: \.isNumber))" } ?? ""
         options.isCanceled = { [reader] in reader.interruption.signal != nil }
@@ -269,12 +322,13 @@ package final class Download: @unchecked Sendable {
 
     /// Sets the options for a rank or chunk, which shares the destination with the others.
     private func share(
-        _ options: inout MergeOptions, as indices: String, _ part: ResultPart,
+        _ options: inout MergeOptions, as indices: String, in destination: Destination,
+        _ part: ResultPart,
         _ manifest: TreeManifest, _ source: BlobDownloader
     ) throws {
         let (path, noun) = (destination.path, task.ranks == nil ? "member" : "rank")
         // The first part created the destination; merge into it instead of nesting a copy.
-        if isRenaming, copiedCount > 0 {
+        if isRenaming, destination.backups == nil, copiedCount > 0 {
             guard LocalPath(path).linkTarget == nil || LocalPath(path).type != S_IFDIR else {
                 throw ClientFailure(
                     "another \(noun) has made \(path) a link to a folder; copy them into a "

@@ -6,13 +6,15 @@ import Model
 /// Writes one file of a task's results to standard output, for `client cp TASK:PATH -`.
 struct FilePrinter {
     let path: String
+    /// The project's own paths in the task.
+    let tops: [String]
     let reader: PartReader
 
     func print(from results: TaskResults) async throws {
         guard let part = try await onlyPart(of: results) else { throw results.absence }
         let isShown = try await reader.read(part) { [path] manifest, source in
             let selection = try FileSelection(
-                .init(path), in: manifest, from: source, omitting: part.omission)
+                .init(path), in: manifest, from: source, omitting: part.omission, tops: tops)
             if selection.entryCount > 0 {
                 Output.notice(part.notice)
                 try Self.show(selection, of: manifest, from: source)
@@ -58,7 +60,7 @@ struct FilePrinter {
         try await reader.read(part) {
             [path, reader] manifest, source -> (path: TreePath, isMade: Bool)? in
             let selection = try FileSelection(
-                .init(path), in: manifest, from: source, omitting: part.omission)
+                .init(path), in: manifest, from: source, omitting: part.omission, tops: tops)
             guard let file = selection.lastFile?.path else { return nil }
             guard selection.fileCount == 1 else { return (file, true) }
             guard try !reader.replacedFiles(of: part, manifest).contains(file) else { return nil }

@@ -1,5 +1,5 @@
 import ControlAPI
-import FileTrees
+package import FileTrees
 
 /// The entries of a tree that are downloaded, found by reading its manifest.
 package struct FileSelection {
@@ -9,6 +9,8 @@ package struct FileSelection {
         case all(patterns: [String])
         /// A file, a folder or a glob, as `client cp` takes it.
         case path(String)
+        /// One entry under a local name; with `fills`, a folder's content goes into the destination.
+        case entry(TreePath, name: String, fills: Bool)
 
         /// An empty path means everything.
         init(_ path: String) { self = path.isEmpty ? .all(patterns: []) : .path(path) }
@@ -46,20 +48,26 @@ package struct FileSelection {
     private var folders: Set<TreePath> = []
     private let includesGit: Bool
     private let omission: PathOmission
+    /// The project's own paths in the task, through which absolute links stay in the tree.
+    private let tops: [String]
 
     /// Git's folder, skipped by default because its hooks would let a task run code here.
     private static let git = Array(".git".utf8)
 
     init(
         _ request: Request, in manifest: TreeManifest, from source: some BlobSource,
-        omitting omission: PathOmission = PathOmission()
+        omitting omission: PathOmission = PathOmission(), tops: [String] = []
     ) throws {
-        self.omission = omission
+        (self.omission, self.tops) = (omission, tops)
         switch request {
         case .all(let patterns):
             includesGit = patterns.contains(where: FileSelection.namesGit)
             omitsBytecode = patterns.isEmpty
             namedPaths = try DownloadGlobs(patterns).literalPaths
+            try collect(manifest, source)
+        case .entry(let path, let local, let fills):
+            (includesGit, omitsBytecode) = (false, true)
+            (subpath, name, takesContent) = (path, fills ? nil : Array(local.utf8), fills)
             try collect(manifest, source)
         case .path(let text):
             includesGit = FileSelection.namesGit(text)
@@ -119,7 +127,7 @@ package struct FileSelection {
         _ manifest: TreeManifest, _ source: some BlobSource, rest: String? = nil
     ) throws {
         let named = subpath
-        let end = try LinkResolver(manifest, from: source).resolve(named)?.end ?? named
+        let end = try LinkResolver(manifest, from: source, tops: tops).resolve(named)?.end ?? named
         for path in end == named ? [named] : [end, named] where entryCount == 0 {
             (subpath, name) = (path, path == named || path.isRoot ? nil : named.name)
             globs = try rest.map { try DownloadGlobs(["./\(path)/\($0)"]) }

@@ -47,6 +47,8 @@ final class LocalMerge {
     private var partial: String?
     private var omitsGit = false
     private var hasLeftOut = false
+    private var stranded: String?
+    private var deletedInHome: Set<TreePath> = []
     /// Advice for the first symlink that was not followed; shown only once.
     private var linkAdvice: (text: String, isTold: Bool)?
 
@@ -83,6 +85,23 @@ final class LocalMerge {
 
     /// Notes that a full copy skipped some files.
     func noteLeftOut() { hasLeftOut = true }
+
+    /// Notes a file in the task's home for which this machine has no recorded place.
+    func noteStranded(_ path: String, copiedTo folder: String?) {
+        let copy = folder.map {
+            Self.shown("\($0)/\(TreePath.taskHome)".replacing("//", with: "/"))
+        }
+        stranded =
+            stranded ?? copy.map { "the files of the task's home, such as \(path), are in \($0)" }
+            ?? "did not copy \(path), since this machine has no record that you named that path, or a link now "
+            + "lies on its way; to get all such files, run: client cp \(task):\(TreePath.taskHome) FOLDER"
+    }
+
+    /// Notes the files that the task deleted in its home, which a download never deletes.
+    func noteDeletions(inHome marks: OutputMarks) {
+        deletedInHome.formUnion(
+            marks.deleted.filter { TreePath.taskHome.contains($0) && !$0.isJournal })
+    }
 
     /// Prints what has happened since the last report.
     func report() {
@@ -140,12 +159,19 @@ final class LocalMerge {
 
     private func takeLinesOnParts() -> [String] {
         defer { (hasLeftOut, retried, partialParts) = (false, PathTally(), []) }
+        defer { deletedInHome = [] }
+        let deleted = deletedInHome.sorted().prefix(Examples.countMax).map(HomeTargets.shown)
+            .nonEmpty
         let leftOut =
             "skipped a build folder, an environment or .git, so the results still count as "
             + "unfetched; name it in 'client cp' to get it; when you have what you need, run: "
             + "client discard \(task)"
         return [
             hasLeftOut ? leftOut : nil,
+            deleted.map {
+                "kept \($0.listed(of: deletedInHome.count)), which the task deleted; nothing is deleted outside the project"
+            },
+            stranded.take(),
             retried.text.map { "took the retry's version, and not its failed chunk's, of \($0)" },
             partialParts.nonEmpty.map {
                 "took partial files, which may be half-written, of \($0.abridged)"

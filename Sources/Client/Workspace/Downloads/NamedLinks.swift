@@ -60,7 +60,7 @@ final class NamedLinks {
     }
 
     /// The symlinks along a path, each as its parent's real path plus its name.
-    private static func links(on path: String) -> [String] {
+    static func links(on path: String) -> [String] {
         var folder = path.isAbsolutePath ? "/" : LocalPath(".").resolved
         return LocalPath(path).names.compactMap { name in
             guard let place = folder.map({ LocalPath("\($0)/\(name)") }) else { return nil }

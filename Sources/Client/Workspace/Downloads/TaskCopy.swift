@@ -1,4 +1,4 @@
-import Glibc
+import Foundation
 package import APIClient
 import Console
 import ControlAPI
@@ -42,6 +42,11 @@ package struct TaskCopy {
             if top == sent { Output.notice("copying to \(sent), from where the task was sent") }
         }
         let whole = try TreePath(path)
+        guard !TreePath.taskHome.contains(whole) else {
+            throw ClientFailure(
+                "cp: name a destination for a path in the home, or omit the path to copy all results"
+            )
+        }
         guard !"\(whole)".lies(in: ".git") else {
             throw ClientFailure("cp: the task's .git would replace yours; name a destination")
         }
@@ -55,6 +60,16 @@ package struct TaskCopy {
                     + "\(Shell.quoted("\(name):\(path)")) .")
         }
         self.init(of: task.id, path: path, to: folder.isRoot ? top : "\(top)/\(folder)/", node)
+    }
+
+    /// The path among a task's files of one that the task had in its project or its home.
+    package static func place(of path: String) -> String {
+        if path.isAbsolutePath, let place = try? Project.find()?.place(of: path), place != path {
+            return place
+        }
+        return UserHome(ProcessInfo.processInfo.environment)?.name(of: path).map {
+            "\(TreePath.taskHome)/\($0)"
+        } ?? path
     }
 
     /// Copies, and tells the user what was kept or left out.
@@ -91,11 +106,22 @@ package struct TaskCopy {
         let results = try await TaskResults(of: task, choice, api)
         do {
             guard destination == "-" else { return try await copy(results) }
-            try await FilePrinter(path: path, reader: PartReader(api)).print(from: results)
+            try await FilePrinter(
+                path: path, tops: task.spec?.localPaths ?? [], reader: PartReader(api)
+            ).print(from: results)
         } catch let error as ServerError where error.code == .notFound {
             guard let cause = task.results?.absence, attempt == nil else { throw error }
             throw ClientFailure("task \(task.id) no longer has those files: \(cause)")
         }
+    }
+
+    /// Files go to the home only with all results, and only if those go to the task's own project.
+    private func homeTargets(of task: TaskView) -> HomeTargets? {
+        guard path.isEmpty, task.spec?.homePaths != nil else { return nil }
+        guard LocalPath(destination).resolved == task.spec?.resultFolder else {
+            return HomeTargets(paths: [], staysInside: true)
+        }
+        return HomeTargets(paths: HomeRecords()?.paths(of: task) ?? [])
     }
 
     private func copy(_ results: TaskResults) async throws {
@@ -104,7 +130,8 @@ package struct TaskCopy {
         let comparison = isWhole ? LocalComparison(copying: task, to: destination) : nil
         let download = Download(
             .init(path), of: task, for: .copy(force: force),
-            into: .init(path: destination, comparison: comparison), api)
+            into: .init(path: destination, comparison: comparison, home: homeTargets(of: task)), api
+        )
         download.reader.interruption.begin()
         let bar = LiveLine()
         if let total = results.retry?.chunks.count ?? task.array?.chunks {

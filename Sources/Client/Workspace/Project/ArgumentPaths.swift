@@ -8,6 +8,8 @@ struct ArgumentPaths: Sendable {
     let visible: VisiblePaths
     let plan: UploadPlan
     let home: String?
+    /// Whether the task has a `~/.cache` that lasts, so that writing there loses nothing.
+    let hasCache: Bool
     /// The values of the user's variables and of `--grid`.
     let values: [String]
 
@@ -94,6 +96,10 @@ struct ArgumentPaths: Sendable {
         let start = "\(Shell.quoted(path)) is outside the project, so "
         let isPattern = name.contains(where: "*?".contains)
         let isEmpty = LocalPath(real).type == S_IFDIR && LocalPath(real).entries.isEmpty
+        let cache = LocalPath("\(home ?? "")/.cache").destination
+        if hasCache, real == cache || real.lies(in: cache) && LocalPath(real).type == nil {
+            return nil
+        }
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
             // Suggest a name that matches no existing file, however `{}` is filled in.
             let taken = Files.names(in: visible.project.folder)
@@ -112,7 +118,7 @@ struct ArgumentPaths: Sendable {
         {
             let option = "--with \(Shell.quoted(folder))"
             let way = path == real ? "" : "write its real path, and "
-            return (loss + "to send it read-only, \(way)add: \(option)", option, real)
+            return (loss + "to send it, \(way)add: \(option)", option, real)
         }
         guard LocalPath(real).type == S_IFREG else {
             return (loss + "use a path inside it", nil, nil)

@@ -31,8 +31,19 @@ enum ProjectCode {
     /// The `names` that the project's code mentions.
     static func mentioned(_ names: [String], in project: Project) -> [String] {
         guard !names.isEmpty else { return [] }
+        let text = text(of: project)
+        return names.filter { strstr(text, $0) != nil }
+    }
+
+    /// The project's code and settings, after those among the `named` files.
+    static func text(of project: Project, and named: [String] = []) -> String {
+        let endings = endings + [".yml", ".toml"]
+        let first = named.filter { word in
+            (endings + [".json", ".ipynb"]).contains(where: word.hasSuffix)
+        }.prefix(8)
+            .flatMap { LocalPath($0).content(sizeBytesMax: 128 << 10)?.filter { $0 != 0 } ?? [] }
         var (paths, code, place) = (
-            [project.folder, project.top].distinct.flatMap { LocalPath($0).entries }, [UInt8](), 0
+            [project.folder, project.top].distinct.flatMap { LocalPath($0).entries }, first, 0
         )
         while place < min(paths.count, entryCountMax), code.count < sizeBytesMax {
             let path = LocalPath(paths[place])
@@ -44,7 +55,6 @@ enum ProjectCode {
             }
             place += 1
         }
-        let text = String(decoding: code, as: UTF8.self)
-        return names.filter { strstr(text, $0) != nil }
+        return String(decoding: code, as: UTF8.self)
     }
 }

@@ -7,7 +7,7 @@ struct VisiblePaths: Sendable {
     let project: Project
     private let software: SoftwarePlan?
     /// The task's own folders and mounts.
-    private let provided: [String]
+    private var provided: [String]
     /// For a task with an image, the user's home: paths outside it are assumed to be in the image.
     private let onlyBelow: String?
 
@@ -25,6 +25,13 @@ struct VisiblePaths: Sendable {
         onlyBelow = spec.image == nil && spec.rootfs == nil ? nil : home
     }
 
+    /// Adds the paths in the home that are part of the run.
+    mutating func add(_ paths: HomePaths, in home: UserHome) {
+        provided += paths.all.flatMap { path in
+            [home.real, home.link].compactMap { $0.map { "\($0)/\(path.name)" } }
+        }
+    }
+
     /// The path in a text such as `sqlite:////data/runs.db`; otherwise the text itself.
     static func path(in text: String) -> String {
         String(text.trimmingPrefix("sqlite:///").trimmingPrefix("file://").trimmingPrefix("file:"))
@@ -35,7 +42,10 @@ struct VisiblePaths: Sendable {
         let path = LocalPath(Self.path(in: text), in: project.folder)
         guard let first = path.names.first else { return nil }
         guard path.text.isAbsolutePath else {
-            return project.place(of: path.text).isAbsolutePath ? nil : path.destination
+            let isSeen =
+                project.place(of: path.text).isAbsolutePath
+                || provided.contains(where: path.destination.lies)
+            return isSeen ? nil : path.destination
         }
         // A pattern or URL path also starts with a slash, so the top folder must exist.
         guard LocalPath("/\(first)").type != nil, path.normalized != "/tmp",

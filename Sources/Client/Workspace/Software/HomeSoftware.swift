@@ -8,16 +8,21 @@ struct HomeSoftware {
     private(set) var programs: [String] = []
     /// The install prefixes of programs that have several files, such as Node.js.
     private(set) var prefixes: [String] = []
-    /// Configuration folders that affect results.
+    /// Configuration folders that affect results, and the folders of launchers such as rustup.
     private(set) var settings: [String] = []
+    /// The variables by which the user has moved a launcher's folders.
+    private(set) var variables: [String: String] = [:]
     /// The user's `matplotlibrc`.
     private(set) var plotSettings: String?
 
-    /// Where `matplotlibrc` is mounted; matplotlib ignores its usual folder if that is read-only.
+    /// Where `matplotlibrc` is mounted; before 0.6.0 sent folders were read-only, which matplotlib rejects.
     static let plotPlace = "/opt/magpie-matplotlib"
 
     /// Inspects the command's programs that `choice` does not already cover.
-    init(for choice: SoftwareChoice) {
+    ///
+    /// `tool` is a program such as pixi that the task itself runs.
+    init(for choice: SoftwareChoice, tool: String?) {
+        programs = [tool].compactMap { $0 }
         let shell = choice.variables
         guard let home = shell["HOME"].flatMap({ LocalPath($0).resolved }), home != "/" else {
             return
@@ -32,9 +37,13 @@ struct HomeSoftware {
         for program in all
         where ![choice.command.uv, choice.python, choice.r?.program].contains(program) {
             let (path, folder) = (LocalPath(program), LocalPath(program).parent)
+            if let launcher = KnownTools.launcher(behind: program) {
+                add(launcher, in: home, shell)
+            }
             guard searchPath.contains(folder.path), folder.name != "shims",
                 let real = path.resolved, real.lies(in: home),
-                !ProjectRunner.tools.contains(path.name ?? ""), !sent.contains(where: real.lies),
+                !ProjectRunner.tools.contains(path.name ?? ""),
+                !(sent + settings).contains(where: real.lies),
                 PythonEnvironment(holding: program) == nil
             else { continue }
             let prefix = [folder, LocalPath(real).parent].filter { $0.name == "bin" }.compactMap(
@@ -59,9 +68,20 @@ struct HomeSoftware {
         let runsNotebooks = all.contains {
             ["jupyter", "papermill", "quarto"].contains(where: (LocalPath($0).name ?? "").hasPrefix)
         }
-        settings =
+        settings +=
             (["\(plots)/stylelib"]
             + (runsNotebooks ? ["\(home)/.local/share/jupyter/kernels"] : []))
             .filter { !LocalPath($0).entries.isEmpty }
+    }
+
+    private mutating func add(
+        _ launcher: KnownTools.Launcher, in home: String, _ shell: [String: String]
+    ) {
+        for (variable, usual, entries) in launcher.folders {
+            let moved = shell[variable].flatMap { LocalPath($0).resolved }
+            variables[variable] = moved
+            let paths = entries.map { "\(moved ?? "\(home)/\(usual)")/\($0)" }
+            settings += paths.filter { Files.exists($0) && !settings.contains($0) }
+        }
     }
 }

@@ -27,26 +27,33 @@ package struct LeftBehind: Sendable {
         "unable to open", "cannot find", "no rule to make target", "no module named",
     ]
 
-    /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
-    package func show(for task: TaskView, sentAs spec: SpecView, _ connection: Connection) async {
+    /// Prints the hint for a task that has ended, or for an array's first failed member.
+    ///
+    /// - Returns: Whether it has named a cure, so that the failure needs no other hint.
+    package func show(for task: TaskView, sentAs spec: SpecView, _ connection: Connection) async
+        -> Bool
+    {
         guard task.state == .failed, !task.outOfMemory,
             hasFiles || plan.omittedEnvironment != nil || task.exitCode == Self.notFoundCode
-        else { return }
+        else { return false }
         let output = "\(await OutputTail.of(task, connection) ?? "")\n\(task.reason)"
         let start = MergeOptions.submissionTime(of: task.id) ?? .max
         guard let (text, option) = cure(for: output, since: start) else {
             if let program = SystemProgram(missedIn: output, by: spec, shell: variables) {
                 program.advice(node: task.node, typed: .current).forEach(Output.notice)
+                return true
             }
-            return Output.notice(
+            Output.notice(
                 exported?.text { name, cause in
                     [.secret, .path, .proxy, .unusable].contains(cause)
                         || output.contains(
                             cause == .function ? " \(name.dropFirst(10).dropLast(2)): " : name)
                 })
+            return false
         }
         Output.notice(text)
         Output.notice(option.flatMap { TypedCommand.current?.example(adding: [$0]) })
+        return true
     }
 
     /// The hint for a task's output, and the option to add; `nanoseconds` is the submission time.
@@ -74,6 +81,13 @@ package struct LeftBehind: Sendable {
                 ?? "remove that line; its exported variables go along"
             return ("~/.bashrc is not sent; in the script, \(cure)", nil)
         }
+        if let model = missedModel(in: output) {
+            let option = "--with \(Shell.quoted(model.path))"
+            return (
+                "\(model.names[0]) from your model cache was not sent; to send it, add: \(option)",
+                option
+            )
+        }
         for line in output.split(whereSeparator: \.isNewline).reversed().map(String.init) {
             if [" client: not found", " client: command not found"].contains(where: line.hasSuffix)
             {
@@ -88,12 +102,11 @@ package struct LeftBehind: Sendable {
             else { continue }
             if option.hasPrefix("--with /opt/") {
                 return (
-                    "\(thing) was not sent; to send it read-only, add: \(option); if the nodes have it too, run once instead: "
+                    "\(thing) was not sent; to send it, add: \(option); if the nodes have it too, run once instead: "
                         + "client cluster up --set software-dir+=/opt", option
                 )
             }
-            let manner = option.hasPrefix("--with ") ? " read-only" : ""
-            return ("\(thing) was not sent; to send it\(manner), add: \(option)", option)
+            return ("\(thing) was not sent; to send it, add: \(option)", option)
         }
         return nil
     }
@@ -110,7 +123,6 @@ package struct LeftBehind: Sendable {
 
     private func find(in line: String, since start: Int64) -> (thing: String, option: String)? {
         let lower = line.lowercased()
-        if lower.contains("huggingface"), lower.contains("cache") { return modelCache }
         guard Self.signs.contains(where: lower.contains) else { return nil }
         for name in Self.names(in: line) where !ProjectRunner.tools.contains(name) {
             let isProgram = ["not found", "command not found"].contains {
@@ -228,14 +240,27 @@ package struct LeftBehind: Sendable {
         return run?.code == 0
     }
 
-    /// A hint to send the Hugging Face cache, whose path its errors do not print.
-    private var modelCache: (thing: String, option: String)? {
-        let caches = variables["XDG_CACHE_HOME"] ?? "\(variables["HOME"] ?? "")/.cache"
-        let top = variables["HF_HOME"] ?? "\(caches)/huggingface"
-        let hub = variables["HF_HUB_CACHE"] ?? "\(top)/hub"
-        guard hasFiles, LocalPath(hub).entries.contains(where: { $0.contains("--") }),
-            option(for: hub) != nil
+    /// The cached model that a failed download asked for; the libraries do not print the path they tried.
+    private func missedModel(in output: String) -> CachedModel? {
+        let lower = output.lowercased()
+        guard hasFiles,
+            ["huggingface", "torch/hub", "download.pytorch.org"].contains(where: lower.contains),
+            ["cache", "offline", "download", "connect"].contains(where: lower.contains)
         else { return nil }
-        return option(for: hub.lies(in: top) ? top : hub)
+        let unsent = CachedModel.all(variables).filter {
+            LocalPath($0.path).resolved.map {
+                plan.software?.sends($0) != true && !$0.lies(in: top)
+            } == true
+        }
+        // Some errors name no model; then only a cache with a single entry leaves no doubt.
+        guard
+            let model = unsent.first(where: { output.contains($0.names[0]) })
+                ?? (unsent.count == 1 && lower.contains("huggingface")
+                    && unsent[0].store.hasPrefix("huggingface") ? unsent[0] : nil)
+        else { return nil }
+        return LocalPath(model.path).type == S_IFDIR
+            ? model
+            : CachedModel(
+                path: LocalPath(model.path).parent.path, store: model.store, names: model.names)
     }
 }

@@ -12,7 +12,9 @@ struct ProjectRunner {
     let variables: [String: String]
     /// The variables that the tool added or changed, except `ownNames`, as `KEY=VALUE`.
     let settings: [String]
-    let notice: String
+    let notice: String?
+    /// The tool and its environment, if the command is one of pixi's tasks, which only pixi can run.
+    private(set) var task: (tool: String, environment: String)?
 
     /// The tools that have a `run` subcommand.
     static let tools: Set = ["poetry", "pixi", "conda", "mamba", "micromamba"]
@@ -27,7 +29,10 @@ struct ProjectRunner {
     /// Runs the tool; `nil` if the command uses none, or it is not installed here.
     ///
     /// - Throws: `ClientFailure` if the tool fails, or the remaining words name no program.
-    init?(_ words: [String], in folder: String, variables shell: [String: String]) throws {
+    init?(
+        _ words: [String], in folder: String, variables shell: [String: String],
+        runsTasks: Bool = false
+    ) throws {
         func find(_ word: String, _ variables: [String: String]) -> String? {
             LocalCommand.find(
                 word, in: folder, searchPath: variables["PATH"]?.fields(separatedBy: ":") ?? [])
@@ -51,6 +56,14 @@ struct ProjectRunner {
         let pairs = run.output.split(separator: 0)
             .compactMap { String(validating: $0, as: UTF8.self)?.keyAndValue }
         variables = Dictionary(pairs.map { ($0.key, $0.value) }) { $1 }
+        if runsTasks, let environment = variables["CONDA_PREFIX"],
+            Self.isTask(words[start], of: tool, shell)
+        {
+            (command, task, notice) = (["pixi"] + words.dropFirst(), (tool, environment), nil)
+            // The run above has installed the environment, and the node may have no network.
+            settings = ["PIXI_FROZEN=true", "PIXI_NO_INSTALL=true"]
+            return
+        }
         command = Array(words[start...])
         guard find(command[0], variables) != nil else {
             throw ClientFailure(
@@ -60,5 +73,15 @@ struct ProjectRunner {
         settings = variables.filter { shell[$0.key] != $0.value && !Self.ownNames.contains($0.key) }
             .map { "\($0.key)=\($0.value)" }.sorted()
         notice = "the task gets the environment of \(prefix), and runs the command without it"
+    }
+
+    private static func isTask(_ name: String, of tool: String, _ shell: [String: String]) -> Bool {
+        guard LocalPath(tool).name == "pixi",
+            let run = try? ProgramResult(
+                running: [tool, "task", "list", "--machine-readable"], environment: shell)
+        else { return false }
+        let text =
+            String(decoding: run.output, as: UTF8.self) + " " + run.errors.joined(separator: " ")
+        return text.split(whereSeparator: \.isWhitespace).contains(name[...])
     }
 }

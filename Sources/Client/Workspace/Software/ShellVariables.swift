@@ -49,7 +49,7 @@ struct ShellVariables: Sendable {
             // Do not send the default, ~/.cache: the task finds it through its own home.
             let isAround =
                 cache != shell["HOME"].map { "\($0)/.cache" }
-                && software?.folders.contains { $0.path.lies(in: real) } == true
+                && software?.folders.contains { $0.place.lies(in: real) } == true
             return isAround || layout.isInProject(real) || software?.sends(real) == true
         }
         var chosen = ["PYTHONUNBUFFERED": "1"]

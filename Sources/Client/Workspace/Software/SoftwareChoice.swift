@@ -18,6 +18,8 @@ package struct SoftwareChoice {
     /// What a project's script needs to activate a conda environment by itself.
     private(set) var conda: ScriptActivation?
     private(set) var fromHome: HomeSoftware?
+    /// The cached models to mount, each with its local folder and its path in the container.
+    var models: [(path: String, place: String, parts: [SoftwareFolder.Part])] = []
     /// The user's own programs that the command runs, which may need shared libraries.
     private(set) var binaries: [String] = []
     /// An unsent environment that the command may need; `--with-env` would add it.
@@ -47,7 +49,8 @@ package struct SoftwareChoice {
     ///
     /// - Throws: `ClientFailure` if a flag names nothing.
     package init(
-        _ files: FileOptions, for spec: SpecView, in folder: String, variables: [String: String]
+        _ files: FileOptions, for spec: SpecView, in folder: String, variables: [String: String],
+        tool: String? = nil
     ) throws {
         (self.folder, self.variables, words) = (folder, variables, spec.command)
         let sources = try files.sources(in: folder)
@@ -84,7 +87,7 @@ package struct SoftwareChoice {
             chooseForCommand(sendsEnvironment: files.here && own == nil)
             if files.here { chooseForScripts() }
             for environment in conda?.environments ?? [] { add(environment) }
-            if files.project != nil { fromHome = HomeSoftware(for: self) }
+            if files.project != nil { fromHome = HomeSoftware(for: self, tool: tool) }
             folders += fromHome?.prefixes.distinct ?? []
             binaries += fromHome?.programs.prefix(Self.binaryCountMax) ?? []
         }
@@ -103,7 +106,10 @@ package struct SoftwareChoice {
     }
 
     /// Whether there is nothing to send or inspect.
-    var isEmpty: Bool { folders.isEmpty && python == nil && r == nil && binaries.isEmpty }
+    var isEmpty: Bool {
+        folders.isEmpty && python == nil && r == nil && binaries.isEmpty && models.isEmpty
+            && fromHome?.settings.isEmpty != false
+    }
 
     /// The folders that the command's scripts are in, which Python puts on its path.
     var scriptFolders: [String] {

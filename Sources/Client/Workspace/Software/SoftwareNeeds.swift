@@ -51,6 +51,7 @@ struct SoftwareNeeds {
             }
         }
         for folder in choice.fromHome?.settings ?? [] { add(installed: folder, python: nil) }
+        variables.merge(choice.fromHome?.variables ?? [:]) { $1 }
         for library in SharedLibraries.of(choice.binaries, variables: choice.variables) {
             add(file: library)
         }

@@ -42,7 +42,9 @@ package struct SoftwarePlan: Sendable {
         (self.layout, moduleFolders) = (layout, needs.moduleFolders)
         (warnings, siteFolders) = (needs.warnings.distinct, needs.siteFolders)
         let rules = IgnoreContext(environment: choice.variables) { Output.notice($0) }
-        guard !tops.isEmpty || choice.fromHome?.plotSettings != nil else { return }
+        guard !tops.isEmpty || !choice.models.isEmpty || choice.fromHome?.plotSettings != nil else {
+            return
+        }
         folders = try tops.map {
             try SoftwareFolder(
                 at: $0, place: layout.place(of: $0), parts: needs.parts, of: needs, rules: rules)
@@ -63,6 +65,15 @@ package struct SoftwarePlan: Sendable {
                     at: LocalPath(file).parent.path, place: HomeSoftware.plotPlace,
                     parts: [.init(path: file)], of: needs, rules: rules))
             variables.append("MATPLOTLIBRC=\(HomeSoftware.plotPlace)")
+        }
+        for model in choice.models
+        where !sends(model.path)
+            && !places.contains(where: { model.place.lies(in: $0) || $0.lies(in: model.place) })
+        {
+            folders.append(
+                try SoftwareFolder(
+                    at: model.path, place: model.place, parts: model.parts, of: needs, rules: rules)
+            )
         }
         if let uv = choice.uv, let environment = needs.environments.first {
             try add(uv: uv, for: layout.place(of: environment.realPath), needs, rules)
@@ -93,7 +104,8 @@ package struct SoftwarePlan: Sendable {
         return SoftwareView(software)
     }
 
-    private var places: [String] { folders.map(\.place) + software.links.map(\.path) }
+    /// The paths in the container of the folders and links.
+    var places: [String] { folders.map(\.place) + software.links.map(\.path) }
 
     private static var architecture: String {
         var system = utsname()
@@ -128,7 +140,7 @@ package struct SoftwarePlan: Sendable {
     private mutating func add(
         uv: String, for environment: String, _ needs: SoftwareNeeds, _ rules: IgnoreContext
     ) throws {
-        // The environment is read-only, and the task's home may be too.
+        // The node may have no network, and changes to the environment would be discarded.
         variables += ["UV_NO_CACHE=1", "UV_NO_SYNC=1", "UV_PROJECT_ENVIRONMENT=\(environment)"]
         guard let real = LocalPath(uv).resolved,
             !software.searchPath.contains(where: { directory in
@@ -163,7 +175,8 @@ package struct SoftwarePlan: Sendable {
     private func check(against uploads: [String]) throws(InvalidInput) {
         for place in places {
             guard let upload = uploads.first(where: { $0.lies(in: place) }) else { continue }
-            throw InvalidInput("\(place) is mounted read-only; omit the --upload to \(upload)")
+            throw InvalidInput(
+                "\(place) is sent as an installed folder; omit the --upload to \(upload)")
         }
         let empty = FileTree(digest: BlobDigest(hashing: []), sizeBytes: 0, entryCount: 0)
         _ = try view(with: folders.map { _ in empty }).software()

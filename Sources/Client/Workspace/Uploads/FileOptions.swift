@@ -7,6 +7,8 @@ import Model
 package struct FileOptions {
     /// The flags `--here`, `--with-env` and `--without-env`.
     package var (here, withEnv, withoutEnv) = (false, false, false)
+    /// The flags `--no-cache` and `--clear-cache`.
+    package var (noCache, clearsCache) = (false, false)
     /// The values of `--upload`, `--download` and `--with`.
     package var (upload, download, with) = ([String](), [String](), [String]())
 
@@ -35,6 +37,10 @@ package struct FileOptions {
         guard !(withEnv && withoutEnv) else {
             throw ClientFailure(
                 run: "--with-env cannot be combined with --without-env; omit one of them")
+        }
+        guard project != nil || !clearsCache else {
+            throw ClientFailure(
+                run: "--clear-cache: only a project has a cache on the nodes; see 'client init'")
         }
         guard here || spec.delete != true else {
             throw ClientFailure(run: "--delete applies to the folder that --here sends; add --here")

@@ -45,7 +45,8 @@ package struct FileSubmission {
         FileReturn(
             api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
             destination: .init(
-                path: files.top, cache: plan.mirrorsFolder ? cache : nil, comparison: comparison))
+                path: files.top, cache: plan.mirrorsFolder ? cache : nil, comparison: comparison,
+                home: plain.spec.atHome == true ? HomeTargets(paths: plan.homePaths) : nil))
     }
 
     private var comparison: LocalComparison? {
@@ -70,6 +71,11 @@ package struct FileSubmission {
     /// Uploads the files and the entries, if there are any; no task exists before `submit`.
     package mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
         NamedLinks.add(namedBy: files, plain.spec)
+        if let id = plain.id, HomeRecords()?.record(plan.homePaths, for: id) == false {
+            Output.notice(
+                "cannot write to ~/.local/state/magpie, so a later 'client cp' will not bring files to your home"
+            )
+        }
         repeat {
             (uploadNode, omission) = (try await api.connection.open().name, nil)
             do {
@@ -155,7 +161,9 @@ package struct FileSubmission {
         request.spec.localPaths = paths
         let notice = FolderLinkNotice(
             command: plan.command, environment: plain.spec.environment ?? [])
-        Output.notice(paths.lazy.compactMap(notice.text).first)
+        let isMounted = plain.spec.atHome == true && SoftwareLayout(project: real).linksProject
+        Output.notice(
+            paths.dropFirst(isMounted ? paths.count : 0).lazy.compactMap(notice.text).first)
     }
 
     /// Submits the task with live sync, or without it if the cluster does not support it.

@@ -1,3 +1,4 @@
+package import APIClient
 import Console
 package import ControlAPI
 import FileTrees
@@ -15,8 +16,12 @@ package struct RunPlan {
     /// In a project, the exported variables that are sent or withheld.
     private(set) var variables: ExportedVariables?
     private var arguments: ArgumentPaths?
+    /// In a project, what goes from the home; `nil` if the cluster is too old for that.
+    private var home: HomePlan?
     /// The notices to print.
     package private(set) var notices: [String] = []
+    /// The lines that are shown only once for each project.
+    private var firstNotices: [String] = []
 
     /// How many symlinks pointing outside the project are listed.
     private static let linksShownMax = 20
@@ -29,28 +34,44 @@ package struct RunPlan {
     ///   - folder: The current folder.
     ///   - variables: The shell's variables.
     ///   - choosesVariables: Whether to send shell variables; a Slurm job has its own rules.
-    ///   - refusal: Says why the cluster cannot mount installed folders.
-    ///   - nodes: Lists the nodes; most runs need not ask.
+    ///   - cluster: Answers what the plan must know of the nodes.
     /// - Throws: `ClientFailure`, `InvalidInput` or `FileTreeError` for what cannot be sent.
     package init(
-        _ given: SpecView, _ files: FileOptions, in folder: String = ".",
+        _ given: SpecView, _ options: FileOptions, in folder: String = ".",
         variables: [String: String] = ProcessInfo.processInfo.environment,
-        choosesVariables: Bool = true, refusal: () async throws -> String? = { nil },
-        nodes: () async -> [NodeView] = { [] }
+        choosesVariables: Bool = true, cluster: ClusterFacts = ClusterFacts()
     ) async throws {
         let real = LocalPath(folder).resolved ?? "/"
         let hasOwnRoot = given.image != nil || given.rootfs != nil
         var (spec, shell, added, notices) = (given, variables, [String](), [String]())
+        var (files, tool) = (options, String?.none)
+        let age = files.project == nil ? nil : try await cluster.homeRefusal()
+        let isAtHome = files.project != nil && age == nil
         if files.here, !files.withoutEnv, !hasOwnRoot,
-            let runner = try ProjectRunner(given.command, in: real, variables: variables)
+            let runner = try ProjectRunner(
+                given.command, in: real, variables: variables, runsTasks: isAtHome)
         {
-            (spec.command, shell, added) = (runner.command, runner.variables, runner.settings)
-            notices.append(runner.notice)
+            (spec.command, shell, added, tool) = (
+                runner.command, runner.variables, runner.settings, runner.task?.tool
+            )
+            files.with += [runner.task?.environment].compactMap { $0 }
+            notices += [runner.notice].compactMap { $0 }
         }
-        let choice = try SoftwareChoice(files, for: spec, in: real, variables: shell)
+        var choice = try SoftwareChoice(files, for: spec, in: real, variables: shell, tool: tool)
+        if isAtHome, let project = files.project, let user = UserHome(shell) {
+            home = HomePlan(
+                of: project, in: user,
+                words: ArgumentPaths.parts(of: spec.command) + Self.values(of: given))
+            if !files.withoutEnv, let warning = home?.chooseModels(shell) {
+                notices.append(warning)
+            }
+            choice.models = home?.models.parts(in: user) ?? []
+        }
         var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
         // On an older cluster, run without the folders unless the user asked for them.
-        if let first = software?.folders.first, let refusal = try await refusal() {
+        if !isAtHome, let first = software?.folders.first,
+            let refusal = try await cluster.softwareRefusal()
+        {
             guard !files.namesSoftware else {
                 var failure = ClientFailure(refusal, code: 125)
                 failure.consequence = "no task was submitted"
@@ -82,22 +103,75 @@ package struct RunPlan {
         }
         spec.environment = environment.isEmpty ? nil : environment
         (self.spec, self.notices) = (spec, notices + (software?.warnings ?? []) + uploads.notices)
-        if choosesVariables { await noteMissingGPU(software, nodes) }
+        try await finish(
+            files, given: given, shell, software, choosesVariables: choosesVariables,
+            hasPython: hasOwnRoot || choice.python != nil, age: age, cluster)
+    }
+
+    /// Adds what depends on the nodes; `age` says why a project's task cannot live at home.
+    private mutating func finish(
+        _ files: FileOptions, given: SpecView, _ shell: [String: String], _ software: SoftwarePlan?,
+        choosesVariables: Bool, hasPython: Bool, age: String?, _ cluster: ClusterFacts
+    ) async throws {
+        if choosesVariables { await noteMissingGPU(software, cluster.nodes) }
         guard files.here, choosesVariables || files.project != nil else { return }
+        let (environment, hasOwnRoot) = (
+            spec.environment ?? [], given.image != nil || given.rootfs != nil
+        )
         let onNodes =
             !hasOwnRoot && NodeSoftware.mayBeUsed(by: shell)
-            ? NodeSoftware.folders(of: await nodes()) : []
+            ? NodeSoftware.folders(of: await cluster.nodes()) : []
         if let project = files.project {
-            export(
-                shell,
-                VisiblePaths(
-                    in: project, for: spec, beside: software, home: shell["HOME"], onNodes: onNodes),
-                given: given)
+            var visible = VisiblePaths(
+                in: project, for: spec, beside: software, home: shell["HOME"], onNodes: onNodes)
+            try await home?.choosePaths(
+                visible, beside: software, hasPython: hasPython, shared: cluster.sharedFolders)
+            if let home {
+                visible.add(home.paths, in: home.home)
+                uploads.add(home.paths)
+            }
+            settle(in: project, files, onNodes: onNodes, age: age)
+            export(shell, visible, given: given)
         } else if !hasOwnRoot, !environment.contains(where: { $0.hasPrefix("PATH=") }),
             let path = NodeSoftware.searchPath(of: shell, in: onNodes)
         {
             self.spec.environment = ["PATH=\(path)"] + environment
         }
+    }
+
+    /// Asks the node for the project's own path, the home and the cache, or says what the task will lack.
+    private mutating func settle(
+        in project: Project, _ files: FileOptions, onNodes: [String], age: String?
+    ) {
+        if age == nil {
+            (spec.atHome, spec.homeLink) = (true, home?.home.link)
+            spec.homePaths = home?.paths.all.map(\.name).nonEmpty
+            let generation = HomeRecords()?.cacheGeneration(
+                of: project, isCleared: files.clearsCache)
+            if home != nil, !files.noCache { spec.cacheGeneration = generation ?? 0 }
+        }
+        let volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
+        let obstacle =
+            age.map { "\($0); it also has an empty home, and no lasting cache" }
+            ?? (SoftwareLayout(project: project.top).linksProject
+                ? nil : "a container needs that path for itself")
+            ?? volumes.first(where: project.top.lies).map { "the volume at \($0) covers that path" }
+            ?? (uploads.software?.places ?? []).first {
+                $0 != project.top && project.top.lies(in: $0)
+            }.map { "the sent folder \($0) covers that path" }
+            ?? onNodes.first(where: project.top.lies).map {
+                "the nodes' own \($0) covers that path"
+            }
+        guard let obstacle, project.top != TaskFiles.directory else { return }
+        firstNotices = [
+            "the task runs in \(TaskFiles.directory) and not in \(project.top), since \(obstacle)"
+        ]
+    }
+
+    /// The values of the user's own variables, and of a grid.
+    private static func values(of spec: SpecView) -> [String] {
+        (spec.environment ?? []).compactMap { $0.keyAndValue?.value }
+            + (spec.grid ?? []).flatMap { $0.keyAndValue?.value.fields(separatedBy: ",") ?? [] }
     }
 
     private mutating func noteMissingGPU(_ software: SoftwarePlan?, _ nodes: () async -> [NodeView])
@@ -125,11 +199,9 @@ package struct RunPlan {
         // Keep exported variables out of `localVariables`, whose values are displayed.
         self.spec.environment = (exported.settings + environment).nonEmpty
         (self.variables, leftBehind.exported) = (exported, exported)
-        let values =
-            (given.environment ?? []).compactMap { $0.keyAndValue?.value }
-            + (given.grid ?? []).flatMap { $0.keyAndValue?.value.fields(separatedBy: ",") ?? [] }
         arguments = ArgumentPaths(
-            visible: visible, plan: uploads, home: shell["HOME"], values: values)
+            visible: visible, plan: uploads, home: shell["HOME"],
+            hasCache: spec.cacheGeneration != nil, values: Self.values(of: given))
     }
 
     /// Warnings about what a project's task will lack; call after the files have been walked.
@@ -138,7 +210,11 @@ package struct RunPlan {
         let staying = uploads.project.flatMap {
             variables?.notices(in: $0, isMentioned: isMentioned)
         }
-        return (staying ?? []) + (arguments?.lines ?? [])
+        let first = firstNotices.filter {
+            !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
+        }
+        return first + [home?.modelNotice].compactMap { $0 } + (staying ?? [])
+            + (arguments?.lines ?? [])
     }
 
     private static func software(for choice: SoftwareChoice, _ command: [String], isNamed: Bool)
@@ -190,6 +266,19 @@ package struct RunPlan {
             let more = isCompiled ? ", and its bytecode" : ""
             fields.append(("Also sent", "\(Shell.quoted(folder.place)), \(text)\(more)"))
         }
+        for path in home?.paths.all ?? [] {
+            let name = Shell.quoted(path.real)
+            if home?.paths.sent.contains(path) == true {
+                fields.append(
+                    (
+                        "Also sent",
+                        "\(name), \(try size([PackSource(path: path.real, destination: path.place ?? .root)], omitsBytecode: false))"
+                    ))
+            }
+        }
+        let landings =
+            (uploads.project.map { [$0.top] } ?? []) + (home?.paths.all.map(\.real) ?? [])
+        fields += landings.map { ("Results to", Shell.quoted($0)) }
         let software = uploads.software?.software ?? .init()
         let needs = [software.architecture].compactMap { $0 } + software.systemFiles
         fields.append(("Node needs", needs.map(Shell.quoted).joined(separator: ", ")))
@@ -208,5 +297,26 @@ package struct RunPlan {
             fields.append(("Stays", "\(all.map(\.name).joined(separator: ", ")) (\(cause))"))
         }
         return Fields.lines(of: fields)
+    }
+}
+
+/// What a plan may ask about the cluster; most runs need only the first answer.
+package struct ClusterFacts {
+    /// Why the cluster cannot give a project's task its own paths and home.
+    var homeRefusal: () async throws -> String? = { nil }
+    /// Why the cluster cannot mount installed folders.
+    var softwareRefusal: () async throws -> String? = { nil }
+    var nodes: () async -> [NodeView] = { [] }
+    /// The folders that all nodes have.
+    var sharedFolders: () async -> [String] = { [] }
+
+    /// Assumes a current cluster, and asks no node.
+    package init() {}
+
+    /// Asks a node.
+    package init(_ api: BlobAPI) {
+        (homeRefusal, softwareRefusal) = (api.homeRefusal, api.softwareRefusal)
+        nodes = { (try? await api.connection.nodes()) ?? [] }
+        sharedFolders = { (try? await api.connection.access().sharedDirs) ?? [] }
     }
 }

@@ -22,6 +22,8 @@ package struct UploadPlan: Sendable {
     /// An environment that is not sent, though the command may need it.
     var omittedEnvironment: String?
     private(set) var notices: [String] = []
+    /// The paths in the home that are part of the run.
+    private(set) var homePaths: [HomePath] = []
 
     /// The folder for a program whose path is taken by another upload.
     static let spareFolder = ".magpie-program"
@@ -65,6 +67,8 @@ package struct UploadPlan: Sendable {
             if !sources.contains(source) { sources.append(source) }
         }
         for index in sources.indices { sources[index].omittedPaths = software?.takenPaths ?? [] }
+        // `cp` may have left such a folder in the project.
+        if project != nil { sources[0].omittedPaths.append(.taskHome) }
         sources = try RepositoryUpload.completing(sources + repositories())
         try checkpoints.check(sources)
         notices = try checkpoints.notices(sources)
@@ -89,6 +93,12 @@ package struct UploadPlan: Sendable {
             let place = try add(program, at: path)
             if place != path || program.names.contains("..") { command[0] = "./\(place)" }
         }
+    }
+
+    /// Makes paths in the home part of the run.
+    mutating func add(_ paths: HomePaths) {
+        homePaths = paths.all
+        sources += paths.sources
     }
 
     /// The paths excluded so far from the sent folder, unless another source provides them.

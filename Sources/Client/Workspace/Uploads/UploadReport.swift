@@ -15,7 +15,8 @@ struct UploadReport {
     init(of plan: UploadPlan) throws {
         var options = PackOptions()
         (options.auditsLinks, options.rootPaths) = (true, [plan.project?.top].compactMap { $0 })
-        (self.plan, sizes) = (plan, try UploadSizes(of: plan.sources, options: options))
+        let sources = plan.sources.filter { !TreePath.taskHome.contains($0.destination) }
+        (self.plan, sizes) = (plan, try UploadSizes(of: sources, options: options))
     }
 
     /// Formats a list such as `data (2.1 GiB), src (40 KiB) and 3 more`.

@@ -38,7 +38,8 @@ struct FileController: Sendable {
         let digests = try list.digests.map { try BlobDigest($0, in: "digests") }
         // Every upload starts with this request, so check here that the cluster supports it.
         let refusal = try await driver.read {
-            $0.refusal(of: list.software == true ? .release3 : .files)
+            $0.refusal(
+                of: list.home == true ? .release6 : list.software == true ? .release3 : .files)
         }
         if let refusal { throw refusal }
         // Report other users' blobs as missing, so that a user cannot learn what they stored.

@@ -1,0 +1,77 @@
+import Console
+import ControlAPI
+import Glibc
+import Model
+
+/// An entry of a model cache on this machine, such as Hugging Face's.
+struct CachedModel: Sendable {
+    /// Its absolute path.
+    let path: String
+    /// The path below `~/.cache` of the folder in which the task looks for it.
+    let store: String
+    /// The names by which code asks for it, the fullest first.
+    let names: [String]
+
+    /// The entries of all known caches.
+    static func all(_ shell: [String: String]) -> [CachedModel] {
+        KnownTools.modelStores.flatMap { store in
+            let moved = store.variables.lazy.compactMap { name, rest in
+                shell[name].flatMap { $0.isAbsolutePath ? "\($0)/\(rest)" : nil }
+            }.first
+            let folder = moved ?? "\(shell["HOME"] ?? "")/.cache/\(store.usual)"
+            return LocalPath(LocalPath(folder).normalized).entries.sorted().compactMap { path in
+                let names = store.names(LocalPath(path).name ?? "").filter { $0.count > 2 }.distinct
+                return names.isEmpty
+                    ? nil : CachedModel(path: path, store: store.usual, names: names)
+            }
+        }
+    }
+
+    /// Whether a text has one of its names as a whole word.
+    ///
+    /// A name without its organisation may be an everyday word, so it counts only as a value, a call or
+    /// an argument: after a quote, `=`, `: `, `.` or a line's start.
+    func isNamed(in text: String) -> Bool {
+        func isOfWord(_ byte: CChar) -> Bool {
+            isalnum(Int32(UInt8(truncatingIfNeeded: byte))) != 0
+                || "-_/".utf8.contains(UInt8(truncatingIfNeeded: byte))
+        }
+        return "\n\n\(text)".withCString { start in
+            names.contains { name in
+                sequence(first: strstr(start, name)) { $0.map { strstr($0 + 1, name) } }.prefix {
+                    $0 != nil
+                }
+                .contains { found in
+                    guard let found, !isOfWord(found[-1]), !isOfWord(found[name.utf8.count]) else {
+                        return false
+                    }
+                    let before = String(
+                        decoding: [found[-2], found[-1]].map { UInt8(truncatingIfNeeded: $0) },
+                        as: UTF8.self)
+                    return name.contains("/")
+                        || name.contains(where: \.isNumber) && before.hasSuffix(" ")
+                        || ["\"", "'", "=", ": ", ".", "\n"].contains(where: before.hasSuffix)
+                }
+            }
+        }
+    }
+}
+
+extension [CachedModel] {
+    /// The folders to mount in a task's home; the files of one store share a folder.
+    func parts(in home: UserHome) -> [(path: String, place: String, parts: [SoftwareFolder.Part])] {
+        var folders: [(path: String, place: String, parts: [SoftwareFolder.Part])] = []
+        for model in self {
+            let (path, store) = (LocalPath(model.path), "\(home.real)/.cache/\(model.store)")
+            guard let name = path.name, let parent = path.parent.resolved else { continue }
+            if path.type == S_IFDIR, let real = path.resolved {
+                folders.append((real, "\(store)/\(name)", [.init(path: real)]))
+            } else if let index = folders.firstIndex(where: { $0.place == store }) {
+                folders[index].parts.append(.init(path: "\(parent)/\(name)"))
+            } else if model.store.hasSuffix("checkpoints") {
+                folders.append((parent, store, [.init(path: "\(parent)/\(name)")]))
+            }
+        }
+        return folders
+    }
+}

@@ -1,0 +1,75 @@
+import Console
+package import ControlAPI
+import Foundation
+import Glibc
+import Model
+import OperatingSystem
+
+/// This machine's record of which paths in the home each submission has named.
+///
+/// Only this record lets a download write outside the project: a task's spec comes from the cluster.
+package struct HomeRecords {
+    /// The most submissions that are remembered; the least recently used go first.
+    static let countMax = 10_000
+
+    private let folder: String
+
+    /// `nil` without a home.
+    package init?(_ variables: [String: String] = ProcessInfo.processInfo.environment) {
+        guard let base = LocalPath.base("XDG_STATE_HOME", or: ".local/state", variables) else {
+            return nil
+        }
+        folder = "\(base)/magpie"
+    }
+
+    /// The paths that a task, its array or its schedule has named.
+    func paths(of task: TaskView) -> [HomePath] {
+        for case let file? in [task.id, task.schedule].map({ $0.flatMap(file(of:)) }) {
+            guard let text = Files.text(file) else { continue }
+            utimes(file, nil)
+            let fields = text.split(separator: "\0").map(String.init)
+            return stride(from: 1, to: fields.count, by: 2).map {
+                HomePath(name: fields[$0 - 1], real: fields[$0])
+            }
+        }
+        return []
+    }
+
+    /// Records the paths of a submission; returns whether that has worked.
+    @discardableResult
+    func record(_ paths: [HomePath], for id: String) -> Bool {
+        guard let file = file(of: id), !paths.isEmpty else { return true }
+        let parent = LocalPath(file).parent.path
+        try? Files.makeDirectory(parent)
+        // Listing thousands of records would slow down every run.
+        if Int.random(in: 0..<100) == 0 {
+            let files = Files.names(in: parent).map {
+                (Files.written("\(parent)/\($0)")?.milliseconds ?? 0, $0)
+            }
+            for (_, name) in files.sorted(by: >).dropFirst(Self.countMax) {
+                unlink("\(parent)/\(name)")
+            }
+        }
+        return (try? Files.write(text: paths.map { "\($0.name)\0\($0.real)\0" }.joined(), to: file))
+            != nil
+    }
+
+    /// Lets a retry write where its original may.
+    package func copy(of task: TaskView, for retry: String) { record(paths(of: task), for: retry) }
+
+    /// The generation of a project's lasting cache; `isCleared` begins a new one.
+    func cacheGeneration(of project: Project, isCleared: Bool) -> UInt32 {
+        let file = "\(folder)/caches/\(project.key(for: "cache"))"
+        let known = Files.text(file).flatMap { UInt32($0) } ?? 0
+        guard isCleared else { return known }
+        // The time also outranks the generations of the user's other machines.
+        let next = max(UInt32(clamping: UInt64(known) + 1), UInt32(clamping: time(nil)))
+        try? Files.makeDirectory("\(folder)/caches")
+        try? Files.write(text: "\(next)", to: file)
+        return next
+    }
+
+    private func file(of id: String) -> String? {
+        TaskID(MemberID(id)?.array ?? id).map { "\(folder)/named/\($0)" }
+    }
+}

@@ -1,0 +1,31 @@
+import Console
+import ControlAPI
+import Model
+
+/// The user's home folder, which `HOME` may name through a link.
+package struct UserHome: Sendable {
+    /// Its real path.
+    let real: String
+    /// The path in `HOME`, if that differs.
+    let link: String?
+
+    /// `nil` if `HOME` names no folder that a task could have.
+    package init?(_ variables: [String: String]) {
+        guard let named = variables["HOME"], named.isAbsolutePath,
+            let real = LocalPath(named).resolved,
+            SoftwareView.isFree(real), !real.lies(in: TaskFiles.directory)
+        else { return nil }
+        self.real = real
+        link = LocalPath(named).normalized == real ? nil : LocalPath(named).normalized
+    }
+
+    /// The part of a path that follows the home, as it is written; `nil` for any other path.
+    ///
+    /// `~/` and `$HOME/` count too, since a program or its shell may expand them.
+    package func name(of path: String) -> String? {
+        let starts = [link, real, "~", "$HOME", "${HOME}"].compactMap { $0 }
+        return starts.first { path.hasPrefix("\($0)/") }.map {
+            LocalPath(String(path.dropFirst($0.count))).names.joined(separator: "/")
+        }
+    }
+}
