@@ -89,7 +89,7 @@ import Testing
     @Test func `a program that cannot run fails its member with the usual code`() throws {
         for (name, text) in [("plain", ""), ("bare", "true\n"), ("orphan", "#!/no/such\n")] {
             try Files.write(Array(text.utf8), to: "\(folder.path)/\(name)")
-            if name != "plain" { chmod("\(folder.path)/\(name)", 0o755) }
+            if name != "plain" { makeExecutable("\(folder.path)/\(name)") }
         }
         let rows = [
             ("no-such", "127 exited |no-such: command not found"), ("", "127"),

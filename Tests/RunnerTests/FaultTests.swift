@@ -100,7 +100,7 @@ struct FaultTests {
 
             """
         try Files.write(Array(script.utf8), to: wrapper)
-        chmod(wrapper, 0o755)
+        makeExecutable(wrapper)
         try await RunnerBench.run {
             $0.runtime = wrapper
         } _: { bench in
@@ -143,7 +143,7 @@ struct FaultTests {
 
             """
         try Files.write(Array(script.utf8), to: folder + "/runtime")
-        chmod(folder + "/runtime", 0o755)
+        makeExecutable(folder + "/runtime")
         try await RunnerBench.run {
             $0.runtime = folder + "/runtime"
         } _: { bench in
@@ -175,7 +175,7 @@ struct FaultTests {
 
             """
         try Files.write(Array(script.utf8), to: folder + "/wrapper")
-        chmod(folder + "/wrapper", 0o755)
+        makeExecutable(folder + "/wrapper")
         try await RunnerBench.run {
             $0[keyPath: program] = folder + "/wrapper"
             $0.volumesAllowed = [folder]

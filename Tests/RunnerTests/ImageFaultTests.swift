@@ -127,7 +127,7 @@ import Testing
             "#!/bin/sh\ntouch \(tools.path)/began.$$\n"
             + "until [ -e \(tools.path)/go ]; do sleep 0.1; done\nexec gzip \"$@\"\n"
         try Files.write(Array(script.utf8), to: "\(tools.path)/gzip")
-        chmod("\(tools.path)/gzip", 0o755)
+        makeExecutable("\(tools.path)/gzip")
         let bench = try ImageBench(searchPath: [tools.path])
         let ready = try await bench.image("ready", layers: [Self.whole])
         let small = try await bench.image("small", layers: [ImageStoreTests.small])

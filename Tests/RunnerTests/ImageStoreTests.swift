@@ -325,7 +325,7 @@ import Testing
         for tool in ["gzip", "tar", "skopeo"] {
             try Files.write(
                 Array("#!/bin/sh\nexec sleep 1000\n".utf8), to: "\(folder.path)/\(tool)")
-            chmod("\(folder.path)/\(tool)", 0o755)
+            makeExecutable("\(folder.path)/\(tool)")
         }
         let bench = try ImageBench(limits: limits, searchPath: [folder.path])
         try bench.shell("mkdir dir && echo x > dir/x && tar -czf packed.tgz dir")

@@ -56,7 +56,7 @@ struct LimitTests {
             """
         try Files.makeDirectory(folder)
         try Files.write(Array(script.utf8), to: folder + "/runtime")
-        chmod(folder + "/runtime", 0o755)
+        makeExecutable(folder + "/runtime")
         return folder + "/runtime"
     }
 

@@ -21,7 +21,7 @@ import Testing
             """
         let path = "\(folder.path)/runtime-\(version)"
         try Files.write(Array(script.utf8), to: path)
-        chmod(path, 0o755)
+        makeExecutable(path)
         return path
     }
 

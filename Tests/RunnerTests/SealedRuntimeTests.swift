@@ -16,7 +16,7 @@ struct SealedRuntimeTests {
         let file = folder + "/crun"
         func install(_ program: [UInt8]) throws {
             try Files.write(program, to: file + ".new")
-            chmod(file + ".new", 0o755)
+            makeExecutable(file + ".new")
             rename(file + ".new", file)
         }
         let crun = try #require(Files.read("/usr/bin/crun"))

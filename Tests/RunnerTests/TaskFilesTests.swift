@@ -189,7 +189,7 @@ struct TaskFilesTests {
                 let root = bench.folder + "/root"
                 try Files.makeDirectory(root, mode: 0o755)
                 try Files.write(words.withUnsafeBytes { Array($0) } + code, to: root + "/program")
-                chmod(root + "/program", 0o755)
+                makeExecutable(root + "/program")
                 var spec = TaskSpec.uncapped("/program")
                 spec.rootfs = .directory(root)
                 #expect(

@@ -49,7 +49,7 @@ struct TrialTests {
 
             """
         try Files.write(Array(script.utf8), to: wrapper)
-        chmod(wrapper, 0o755)
+        makeExecutable(wrapper)
         try await RunnerBench.run {
             $0.runtime = wrapper
             $0.makeTimeMax = .seconds(2)
