@@ -26,6 +26,8 @@ package enum APIPaths {
     package static let shares = "/v1/shares"
     /// An array's members in equal groups, each counted by state.
     package static func members(_ array: String) -> String { "\(task(array))/members" }
+    /// A line for a task, or for each member of an array, by which runs are compared.
+    package static func rows(_ id: String) -> String { "\(task(id))/rows" }
     /// `POST` with an upgrade to `forwardProtocol`: a TCP connection to a port in a task.
     package static func forward(_ id: String, port: UInt16) -> String {
         "\(task(id))/forward?port=\(port)"

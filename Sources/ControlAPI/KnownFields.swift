@@ -96,7 +96,7 @@ extension TreeCopyRequest: KnownFields {
 
 extension SnapshotRequest: KnownFields {
     /// The accepted JSON keys.
-    package static var fieldNames: Set<String> { ["path", "attempt"] }
+    package static var fieldNames: Set<String> { ["path", "attempt", "follow", "inputs"] }
 }
 
 extension PullRequest: KnownFields {

@@ -7,6 +7,7 @@ import { filesPanel } from "./files.js";
 import { gpuUse } from "./gpu-table.js";
 import { logPanel } from "./log-panel.js";
 import { memberMap } from "./member-map.js";
+import { memberTable } from "./member-table.js";
 import { poll } from "./poll.js";
 import { link, linkHere } from "./route.js";
 import { mayRead } from "./session.js";
@@ -41,6 +42,7 @@ export function taskView(route) {
       h("div.columns",
         h("div.stack",
           task.array && memberMap(task, route),
+          memberTable(task, route),
           ranksPanel(task),
           isWaiting(task) && whyPanel(task),
           task.array ? failedMembers(task, route) : output(),
@@ -247,6 +249,8 @@ function details(task) {
   return facts([
     ["Command", h("code.block", { tabindex: 0 }, shorten(commandLine(task.command), COMMAND_LENGTH_MAX))],
     ["ID", h("span.mono", task.id)],
+    ["Commit", spec?.local_commit &&
+      [h("span.mono", spec.local_commit.slice(0, 12)), spec.local_changes && " with changes"]],
     ["Array", member && taskLink(member.array)],
     ["Entry", member?.entry],
     ["Members", array && `${number(array.members)} in ${plural(array.chunks, "chunk")}`],

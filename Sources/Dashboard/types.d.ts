@@ -61,6 +61,7 @@ type Spec = {
   timeout_seconds?: number; unnamed_limits?: string[];
   checkpoint?: string; more_checkpoints?: string[]; checkpoint_every_seconds?: number;
   preemptible?: boolean; launcher?: boolean; files?: object;
+  grid?: string[]; local_commit?: string; local_changes?: boolean;
 };
 type Rank = {
   rank: number; state: string; reason: string; node?: string; exit_code?: number; outputs?: Task["outputs"];
@@ -92,6 +93,9 @@ type Stats = { memory: number; pids: number; usage: { cpu_seconds: number }; gpu
 type MemberMap = {
   members: number; from: number; to: number; cell_size: number;
   first: number[]; last: number[]; counts: Record<string, number[] | undefined>;
+};
+type Row = {
+  index: number; values?: string[]; state: string; seconds?: number; memory_peak?: number; last_line?: string;
 };
 type LogFrame = {
   stream?: string; data?: string; cursor?: string; notice?: string; end?: Task;

@@ -50,6 +50,9 @@ static const unsigned char main_js[] = {
 static const unsigned char member_map_js[] = {
 #embed "../Dashboard/member-map.js"
 };
+static const unsigned char member_table_js[] = {
+#embed "../Dashboard/member-table.js"
+};
 static const unsigned char node_table_js[] = {
 #embed "../Dashboard/node-table.js"
 };
@@ -131,6 +134,7 @@ static const magpie_embedded_file files[] = {
     {"log-stream.js", log_stream_js, sizeof log_stream_js},
     {"main.js", main_js, sizeof main_js},
     {"member-map.js", member_map_js, sizeof member_map_js},
+    {"member-table.js", member_table_js, sizeof member_table_js},
     {"node-table.js", node_table_js, sizeof node_table_js},
     {"nodes-view.js", nodes_view_js, sizeof nodes_view_js},
     {"overview-view.js", overview_view_js, sizeof overview_view_js},

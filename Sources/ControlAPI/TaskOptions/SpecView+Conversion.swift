@@ -56,7 +56,7 @@ extension SpecView {
     }
 
     /// Checks the rules that involve more than one option.
-    private func checkCombinations(in spec: TaskSpec) throws(InvalidInput) {
+    func checkCombinations(in spec: TaskSpec) throws(InvalidInput) {
         if spec.patience != nil, spec.onPartition != .pause {
             throw InvalidInput(
                 field: "patience_seconds",

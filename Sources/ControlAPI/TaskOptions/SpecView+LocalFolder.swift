@@ -51,12 +51,27 @@ extension SpecView {
                 "The options of 'client run' that chose its files in that folder; then -- and the "
                 + "command as it was typed, if the client has changed that."),
         TaskOption(
+            "local_commit", nil, view: \.localCommit, spec: \.localCommit, type: commit,
+            help: "The Git commit that was checked out in that folder."),
+        TaskOption(
+            "local_changes", nil, view: \.localChanges, spec: \.hasLocalChanges, type: .flag,
+            help: "Whether tracked files differed from local_commit."),
+        TaskOption(
             "delete", .init("delete"), view: \.delete, spec: \.deletesLocally, type: .flag,
             help: "Move the sent files that the task deletes to .magpie/replaced, unless you have "
                 + "changed them.",
             apiHelp: "Tells the client that downloads the outputs to remove the inputs that the "
                 + "task has deleted."),
     ]
+
+    private static let commit = OptionType<String, String>.text
+        .accepting("maxLength", TaskSpec.commitSizeBytesMax).accepting(pattern: "^[0-9a-f]+$")
+        .requiring(
+            {
+                (1...TaskSpec.commitSizeBytesMax).contains($0.utf8.count)
+                    && $0.utf8.allSatisfy("0123456789abcdef".utf8.contains)
+            },
+            else: { _ in "expected up to \(TaskSpec.commitSizeBytesMax) lower-case hexadecimal digits" })
 
     private static let homePath = OptionType<String, String>.text
         .accepting("maxLength", TaskFiles.pathSizeBytesMax).accepting(pattern: "^[^/]")

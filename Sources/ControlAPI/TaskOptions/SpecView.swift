@@ -68,6 +68,10 @@ package struct SpecView: Hashable, Sendable {
     package var localFolder: String?
     /// The options that selected files in `localFolder`.
     package var localOptions: [String]?
+    /// The Git commit that `localFolder` had checked out.
+    package var localCommit: String?
+    /// Whether tracked files differed from `localCommit`.
+    package var localChanges: Bool?
     /// Whether inputs that the task deletes are also removed from `localFolder`.
     package var delete: Bool?
     /// Whether each argument that is exactly `{}` becomes a member's index.

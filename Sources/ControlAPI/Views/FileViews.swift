@@ -153,9 +153,13 @@ package struct SnapshotRequest: Codable, Hashable, Sendable {
     package var path: String?
     /// The number of an ended attempt whose kept files are wanted.
     package var attempt: Int?
+    /// Whether this is one of many requests for the outputs so far; `path` then only narrows those.
+    package var follow: Bool?
+    /// Whether the files that were sent with the task are wanted instead.
+    package var inputs: Bool?
 
     /// Makes a request.
-    package init(path: String?, attempt: Int? = nil) {
-        (self.path, self.attempt) = (path, attempt)
+    package init(path: String?, attempt: Int? = nil, follow: Bool? = nil, inputs: Bool? = nil) {
+        (self.path, self.attempt, self.follow, self.inputs) = (path, attempt, follow, inputs)
     }
 }

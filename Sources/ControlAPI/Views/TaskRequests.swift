@@ -8,6 +8,8 @@ package struct RetryRequest: Codable, Hashable, Sendable {
     package var fresh: Bool?
     /// The name of the checkpoint to start from, instead of the newest.
     package var from: String?
+    /// The options that differ from the original's.
+    package var changes: RetryChanges?
 
     /// Makes a request.
     package init(id: String? = nil, ack: String? = nil, fresh: Bool? = nil, from: String? = nil) {
@@ -57,7 +59,9 @@ package struct CancelFrame: Codable, Hashable, Sendable {
 
 extension RetryRequest: KnownFields {
     /// The accepted JSON keys.
-    package static var fieldNames: Set<String> { ["id", "ack", "fresh", "from"] }
+    package static var fieldNames: Set<String> { ["id", "ack", "fresh", "from", "changes"] }
+    /// The nested objects.
+    package static var parts: [String: any KnownFields.Type] { ["changes": RetryChanges.self] }
 }
 
 extension CancelRequest: KnownFields {

@@ -12,6 +12,7 @@ struct APIControllers: Sendable {
     let forwards: ForwardController
     let logs: LogController
     let chunks: ChunkController
+    let rows: RowController
     let events: EventController
     let schedules: ScheduleController
     let files: FileController
@@ -41,6 +42,7 @@ struct APIControllers: Sendable {
         forwards = ForwardController(driver, finder)
         logs = LogController(driver, finder)
         chunks = ChunkController(driver, finder)
+        rows = RowController(driver, finder, trees)
         events = EventController(driver, finder)
         schedules = ScheduleController(driver, rules, trees)
         files = FileController(driver, finder, trees, access, bodies)

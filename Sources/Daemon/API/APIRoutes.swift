@@ -56,6 +56,7 @@ extension APIRoute {
         APIRoute(.post, APIPaths.execSession("{id}") + "/input", .ownSession) { $0.exec.input },
         APIRoute(.post, APIPaths.execSession("{id}") + "/resize", .ownSession) { $0.exec.resize },
         APIRoute(.post, task + "/signal", .changeOwnTask) { $0.exec.signal },
+        APIRoute(.get, APIPaths.rows("{id}"), .readOwnTask) { $0.rows.list },
         APIRoute(.get, APIPaths.chunks("{id}"), .readOwnTask) { $0.chunks.list },
         APIRoute(.get, APIPaths.chunkLogs("{id}", chunks: "{numbers}"), .readOwnTask) {
             $0.chunks.logs

@@ -28,6 +28,9 @@ package struct ParentOutputs {
                 throw .unknown("the results of task \(dependency.parent) are not on its node")
             }
             var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
+            if spec.livesAtHome {
+                imported.ancestors = parent.spec.dependencies.filter { $0.upload != nil }.map(\.parent)
+            }
             // Slurm jobs always inherit deletions, since they expect one shared folder.
             if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {
                 imported.deletions = ImportedDeletions(patterns: parent.spec.files?.downloads ?? [])

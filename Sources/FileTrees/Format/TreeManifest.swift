@@ -105,6 +105,12 @@ package struct TreeManifest: Sendable {
         try forEachEntry(from: source) { _ in }
     }
 
+    /// The data blobs that `readFile` asks for, in order.
+    package func blobs(ofFile path: TreePath, from source: some BlobSource) throws -> [BlobDigest] {
+        var reader = TreeReader(self, source: source)
+        return try reader.blobsToFetch { $0.path == path }
+    }
+
     /// Reads one file from an offset until `body` returns `false`; returns whether the file exists.
     @discardableResult
     package func readFile(

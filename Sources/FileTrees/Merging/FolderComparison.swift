@@ -219,7 +219,9 @@ package final class FolderComparison {
     private func wasSent(_ status: FileStatus) -> Bool {
         var movedLink = movedFiles[status.inode]
         movedLink?.changedNanoseconds = status.changedNanoseconds
+        // `InterimFiles` may have replaced the file, and put it back.
         return movedLink == status || origins.wasSent(status)
+            || origins.wasDownloaded(status, by: FileOrigins.uploadAuthor)
     }
 
     private func isCovered(_ path: TreePath, isFolder: Bool) -> Bool {

@@ -10,9 +10,12 @@ struct MergeDestination {
     private var name: [UInt8]
     /// The local folder that gets the selected entry's content.
     private let contentPath: [UInt8]
+    private let separateFolders: [TreePath]
+    private let suffix: [UInt8]
 
     init(_ path: String, options: MergeOptions) {
         (self.path, subpath) = (path, options.subpath)
+        (separateFolders, suffix) = (options.separateFolders, Array(options.conflictSuffix.utf8))
         let bytes = Array(path.utf8)
         let start = bytes.lastIndex(of: .slash).map { $0 + 1 } ?? 0
         let kind = Descriptor.workingDirectory.status(of: FileName(path), follows: true)?.kind
@@ -33,18 +36,19 @@ struct MergeDestination {
 
     /// The local name of an entry.
     func name(of entry: TreePath) -> [UInt8] {
-        isTop(entry) ? name + entry.bytes.dropFirst(subpath.bytes.count) : entry.name
+        guard !isTop(entry) else { return name + entry.bytes.dropFirst(subpath.bytes.count) }
+        return separateFolders.contains(entry) ? entry.name + suffix : entry.name
     }
 
     /// An entry's path components relative to `folder`.
     func names(of entry: TreePath) -> [ArraySlice<UInt8>] {
         guard !isTop(entry) else { return [name(of: entry)[...]] }
-        return (name.isEmpty ? [] : [name[...]]) + entry.names.dropFirst(subpath.names.count)
+        return (name.isEmpty ? [] : [name[...]]) + names(below: entry)
     }
 
     /// The local path of an entry below the selected one.
     func localPath(below entry: TreePath) -> [UInt8] {
-        entry.names.dropFirst(subpath.names.count).reduce(contentPath, Self.joined)
+        names(below: entry).reduce(contentPath, Self.joined)
     }
 
     /// The local path of a file.
@@ -62,6 +66,15 @@ struct MergeDestination {
             else { throw .system("create", String(decoding: bytes[..<end], as: UTF8.self)) }
         }
         return try .destination(folder)
+    }
+
+    /// The local names on the way from the selected entry to one below it.
+    private func names(below entry: TreePath) -> ArraySlice<ArraySlice<UInt8>> {
+        var names = entry.names
+        for folder in separateFolders where folder.contains(entry) {
+            names[folder.names.count - 1] += suffix
+        }
+        return names.dropFirst(subpath.names.count)
     }
 
     /// Whether an entry is the selected one, or its journal.

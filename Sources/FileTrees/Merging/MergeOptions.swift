@@ -12,6 +12,8 @@ package struct MergeOptions {
     package var unsynced: UnsyncedWrites?
     /// Whether sent and downloaded files are backed up too.
     package var keepsAllReplaced = false
+    /// Like `keepsAllReplaced`, but not for files that came from the same run.
+    package var keepsOthers = false
     /// The record of earlier merges by the same author; this merge updates it.
     package var history: MergeHistory?
     /// Which inputs the task deleted, and which of the tree's files are not results.
@@ -34,6 +36,8 @@ package struct MergeOptions {
     package var editNanoseconds: Int64?
     /// The suffix for a conflict copy's name, followed by a number if needed.
     package var conflictSuffix = ".task"
+    /// Folders below `subpath` that are written whole under their name with `conflictSuffix`.
+    package var separateFolders: [TreePath] = []
     /// The part of the tree to take.
     ///
     /// As with `cp`, it keeps its name if the destination is a folder or ends with a slash, and

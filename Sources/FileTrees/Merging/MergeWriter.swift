@@ -20,8 +20,6 @@ final class MergeWriter {
     private var beside: BesideNames
     private var result = MergeResult()
 
-    /// The author recorded for unchanged uploads, which any result may replace.
-    private static let uploadAuthor = "unchanged upload"
     /// The most links that are checked for dangling at the end.
     private static let checkedLinkCountMax = 100_000
 
@@ -102,7 +100,7 @@ final class MergeWriter {
     /// Whether a local file or link may be replaced regardless of its ctime.
     private func isSuperseded(_ local: FileStatus) -> Bool {
         options.force || isFromThisRun(local)
-            || options.origins.wasDownloaded(local, by: Self.uploadAuthor)
+            || options.origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
     }
 
     /// Whether a local file came from this task or chunk, or was carried by another chunk.
@@ -371,9 +369,8 @@ final class MergeWriter {
         if isUnsentJournal, !new.entry.path.holdsRows(sizeBytes: new.sizeBytes) {
             return try placeBeside(incoming, .unsentJournal)
         }
-        let isKnown =
-            !options.keepsAllReplaced && !isUnsentJournal
-            && (isEarlier || origins.isReplaceable(local))
+        let isKept = options.keepsAllReplaced || options.keepsOthers && !isFromThisRun(local)
+        let isKnown = !isKept && !isUnsentJournal && (isEarlier || origins.isReplaceable(local))
         let stale = staleCompanions(in: set, of: new.entry.path)
         try complete(incoming)
         guard try replace(local, at: name, by: new, keeps: !isKnown, along: stale) else {
@@ -479,7 +476,7 @@ final class MergeWriter {
     private func noteWritten(_ status: FileStatus, as entry: TreeEntry) {
         written.insert(status.fingerprint)
         let author = (isCarried(entry) ? options.group : nil) ?? options.author
-        options.origins.recordDownload(status, by: isResult(entry) ? author : Self.uploadAuthor)
+        options.origins.recordDownload(status, by: isResult(entry) ? author : FileOrigins.uploadAuthor)
     }
 
     // MARK: Conflicts

@@ -32,6 +32,14 @@ package final class ReplacedFiles {
         _ name: [UInt8], in parent: OutputFolder, as names: [ArraySlice<UInt8>],
         below destination: String
     ) throws(FileTreeError) -> String {
+        try store(name, in: parent, as: names, below: destination).folder
+    }
+
+    /// Like `keep`, and also returns the path of the backup.
+    func store(
+        _ name: [UInt8], in parent: OutputFolder, as names: [ArraySlice<UInt8>],
+        below destination: String
+    ) throws(FileTreeError) -> (path: [UInt8], folder: String) {
         do throws(FileTreeError) {
             let top = try (outer?.files ?? self).openFolder(
                 below: outer?.destination ?? destination)
@@ -43,7 +51,7 @@ package final class ReplacedFiles {
             if linkat(parent.descriptor, source.text, place.descriptor, target.text, 0) != 0 {
                 try Self.copy(name, in: parent, to: target, in: place)
             }
-            return top.localPath
+            return (Array("\(place.localPath)/".utf8) + keptName, top.localPath)
         } catch {
             throw FileTreeError(
                 error.code,

@@ -8,7 +8,7 @@ final class FileSplitter {
     private let buffer = UnsafeMutableRawBufferPointer.allocate(
         byteCount: TreeLimits.contentSizeBytesMax, alignment: 16)
 
-    private static let pieceSizeBytesMin = 1 << 20
+    static let pieceSizeBytesMin = 1 << 20
     private static let stepSizeBytes = 128 << 10
 
     deinit {

@@ -90,6 +90,8 @@ package struct PackOptions {
     package var cache: UploadCache?
     /// The cached blobs that the receiver already has.
     package var presentBlobs: Set<BlobDigest> = []
+    /// The source of `presentBlobs`; if set, a file that has grown is read only from its former end.
+    package var growthSource: (any BlobSource)?
     /// Files that can change without a change of status, and so bypass the cache.
     package var uncachedPaths: Set<TreePath> = []
     /// The modification time that every folder gets instead of its own, since 1970.

@@ -66,6 +66,7 @@ private final class EntryPacker {
     private let presentBlobs: Set<BlobDigest>
     private let uncachedPaths: Set<TreePath>
     private var latestPresent: BlobDigest?
+    private var growth: FileGrowth?
     private let isUntrusted: Bool
     private let folderNanoseconds: Int64?
     private var meter: ProgressMeter
@@ -80,6 +81,7 @@ private final class EntryPacker {
             options.presentBlobs.isEmpty ? nil : options.cache.map { StampReader(path: $0.path) }
         presentBlobs = options.presentBlobs
         uncachedPaths = options.uncachedPaths
+        growth = options.growthSource.map(FileGrowth.init)
         isUntrusted = options.isUntrusted
         folderNanoseconds = options.folderNanoseconds
         meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
@@ -101,10 +103,13 @@ private final class EntryPacker {
             entry.linkTarget = target
             try builder.add(entry, status: item.status, isIgnored: item.isIgnored)
         case .file:
+            let stamp = usableStamp(of: item)
             if let content = item.source.content {
                 try write(content, as: entry)
-            } else if try !reuse(item, as: entry) {
-                try read(item, as: entry)
+            } else if let stamp, stamp.status == item.status {
+                try reuse(stamp, for: item, as: entry)
+            } else {
+                try read(item, as: entry, after: stamp)
             }
         }
         links?.add(entry, from: item)
@@ -131,16 +136,18 @@ private final class EntryPacker {
         try meter.add(bytes: content.count)
     }
 
-    private func reuse(_ item: WalkItem, as entry: TreeEntry) throws -> Bool {
-        guard let stamp = cache?.stamp(of: item.path), stamp.status == item.status,
-            stamp.isComplete, stamp.extents.allSatisfy(isPresent),
-            !uncachedPaths.contains(item.path)
-        else { return false }
+    private func usableStamp(of item: WalkItem) -> Stamp? {
+        guard let stamp = cache?.stamp(of: item.path), stamp.isComplete,
+            stamp.extents.allSatisfy(isPresent), !uncachedPaths.contains(item.path)
+        else { return nil }
+        return stamp
+    }
+
+    private func reuse(_ stamp: Stamp, for item: WalkItem, as entry: TreeEntry) throws {
         try builder.add(entry, status: item.status, isReusable: true, isIgnored: item.isIgnored)
         for extent in stamp.extents { try builder.add(extent) }
         reusedSizeBytes += item.status.sizeBytes
         try meter.add(bytes: Int(item.status.sizeBytes))
-        return true
     }
 
     private func isPresent(_ extent: Extent) -> Bool {
@@ -152,7 +159,7 @@ private final class EntryPacker {
     }
 
     /// Reads only a file's initial size, so that a growing file can't exceed task limits.
-    private func read(_ item: WalkItem, as entry: TreeEntry) throws {
+    private func read(_ item: WalkItem, as entry: TreeEntry, after stamp: Stamp?) throws {
         guard let file = item.folder.openFile(item.name, follows: item.follows) else {
             return try skip(item)
         }
@@ -165,10 +172,14 @@ private final class EntryPacker {
         (entry.mode, entry.modifiedNanoseconds) = (status.mode, status.modifiedNanoseconds)
         // Don't reuse a just-changed file: another edit could keep its status ("racily clean").
         let isReusable =
-            FileClock.hasPassed(status.changedNanoseconds) && !uncachedPaths.contains(item.path)
+            (growth != nil || FileClock.hasPassed(status.changedNanoseconds))
+            && !uncachedPaths.contains(item.path)
         let sizeBytes = status.sizeBytes
+        let kept = stamp.flatMap { growth?.extents(of: $0, in: file, entry, status) } ?? []
+        let keptBytes = kept.reduce(0) { $0 + UInt64($1.length) }
+        if keptBytes > 0 { lseek(file.number, off_t(keptBytes), SEEK_SET) }
         var pieces: [Piece] = []
-        let readBytes = try splitter.split(file, sizeBytes: sizeBytes, path: item.localPath) {
+        let readBytes = try splitter.split(file, sizeBytes: sizeBytes - keptBytes, path: item.localPath) {
             if sizeBytes <= TreeBuilder.packedSizeBytesMax {
                 pieces.append(.packed(Array($0)))
             } else {
@@ -186,6 +197,7 @@ private final class EntryPacker {
             throw FileTreeError.changed(item.localPath)
         }
         try builder.add(entry, status: status, isReusable: isReusable, isIgnored: item.isIgnored)
+        for extent in kept { try builder.add(extent) }
         for piece in pieces {
             switch piece {
             case .packed(let bytes):

@@ -18,6 +18,8 @@ final class DownloadLedger {
     /// A full shard drops its older half; all shards hold two million records of each kind.
     static let shardSizeBytesMax = 512 << 10
     private static let shardCount: UInt64 = 64
+    /// The shard of what is known about whole runs; those before it are for files and extents.
+    private static let factShard = 2 * shardCount
     private static let recordSizeBytes = 16
     private static let unsavedCountMax = 4_096
 
@@ -42,6 +44,13 @@ final class DownloadLedger {
         add(Self.key(of: extent), checksum, to: Self.shard(of: extent))
         // Save after each blob, in case the download is killed.
         if extent.offset + extent.length == extent.blobSizeBytes { save() }
+    }
+
+    func value(ofFact key: UInt64) -> UInt64? { value(of: key, in: Self.factShard) }
+
+    func add(fact key: UInt64, _ value: UInt64) {
+        add(key, value, to: Self.factShard)
+        save()
     }
 
     private func value(of key: UInt64, in shard: UInt64) -> UInt64? {

@@ -10,6 +10,9 @@ package final class FileOrigins {
         package let nanoseconds: Int64
     }
 
+    /// The author recorded for unchanged uploads, which any result may replace.
+    static let uploadAuthor = "unchanged upload"
+
     private let upload: UploadCache?
     let ledger: DownloadLedger
     /// Maps each sent file's fingerprint to whether Git ignores it.
@@ -57,6 +60,25 @@ package final class FileOrigins {
     package var knowsUpload: Bool {
         upload.flatMap { Descriptor.workingDirectory.status(of: FileName($0.path)) } != nil
     }
+
+    /// Whether the user has written a local file since a Unix time; a download does not count.
+    package func isEdited(_ path: TreePath, in folder: String, since nanoseconds: Int64) -> Bool {
+        let name = FileName(Array("\(folder)/".utf8) + path.bytes)
+        guard let status = Descriptor.workingDirectory.status(of: name) else { return false }
+        return status.kind == .file && status.modifiedNanoseconds > nanoseconds
+            && !wasDownloaded(status)
+    }
+
+    /// Records a fact about downloads, unless it has a value already; returns whether it has this one.
+    @discardableResult
+    package func claim(_ fact: String, as value: String = "") -> Bool {
+        if let known = ledger.value(ofFact: Self.hash(fact)) { return known == Self.hash(value) }
+        ledger.add(fact: Self.hash(fact), Self.hash(value))
+        return true
+    }
+
+    /// Whether `claim` has recorded a fact.
+    package func knows(_ fact: String) -> Bool { ledger.value(ofFact: Self.hash(fact)) != nil }
 
     /// The root, and the folders from which files were sent.
     var sentFolders: Set<TreePath> {

@@ -63,6 +63,8 @@ package struct ImportedFiles: Hashable, Sendable {
     package var checkpoint: ImportedCheckpoint?
     /// The parent's deleted files, if it has `--delete` or both tasks are Slurm jobs.
     package var deletions: ImportedDeletions?
+    /// In a project, the tasks whose files the parent started from; its own files replace theirs.
+    package var ancestors: [TaskID]?
 
     /// Describes an import.
     package init(parent: TaskID, parts: [OutputPart], path: String) {

@@ -81,6 +81,8 @@ package enum ReleasedError: Sendable {
     case unknownPath
     /// The API does not know a field of a task's description.
     case unknownField(String)
+    /// The API does not know a field at the top of a request.
+    case unknownRequestField(String)
     /// The API knows none of the fields for the submitter's folder and shell.
     case unknownLocalField
 
@@ -91,6 +93,7 @@ package enum ReleasedError: Sendable {
         case .noInput: message.contains("input")
         case .unknownPath: message.contains("/openapi.json")
         case .unknownField(let name): message.contains("field spec.\(name);")
+        case .unknownRequestField(let name): message.contains("field \(name);")
         case .unknownLocalField: message.contains("field spec.local_")
         }
     }

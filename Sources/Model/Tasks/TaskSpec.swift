@@ -57,6 +57,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var localFolder: String?
     /// The options that selected the task's files, as typed in `localFolder`.
     package var localOptions: [String] = []
+    /// The Git commit that `localFolder` had checked out.
+    package var localCommit: String?
+    /// Whether tracked files differed from `localCommit`.
+    package var hasLocalChanges = false
     /// Whether the inputs that the task deletes are removed from the submitter's folder too.
     package var deletesLocally = false
     /// The installed folders sent with the task; requires `files`.
@@ -155,6 +159,8 @@ package struct TaskSpec: Hashable, Sendable {
         .list(126, \.homePaths, of: .text(max: TaskFiles.pathSizeBytesMax), max: homePathsMax),
         .optional(127, \.homeLink, .text(max: TaskFiles.pathSizeBytesMax)),
         .optional(129, \.cacheGeneration, .varint32),
+        .optional(131, \.localCommit, .text(max: commitSizeBytesMax)),
+        .flag(133, \.hasLocalChanges),
     ]
 
     /// The default patience.
@@ -168,6 +174,8 @@ package struct TaskSpec: Hashable, Sendable {
     package static let localPathsMax = 4
     /// How many `homePaths` a task may have.
     package static let homePathsMax = 256
+    /// The length of a commit's name in a repository that uses SHA-256.
+    package static let commitSizeBytesMax = 64
     /// The priorities that a task may have; the default is 0.
     package static let priorities: ClosedRange<Int32> = -1_000...1_000
 

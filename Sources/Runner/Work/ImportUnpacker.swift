@@ -20,6 +20,10 @@ struct ImportUnpacker {
     private var leftOut: Set<TreePath> = []
     /// Uploads deleted by a parent with `--delete`: this task's `own`, and all that stay `missing`.
     private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
+    /// What later steps wrote or deleted, by each task that they started from.
+    private var superseded: [TaskID: Set<TreePath>] = [:]
+    /// What the parent that is being added wrote or deleted, if it has ancestors.
+    private var changed: Set<TreePath>?
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
     /// The length of a short task ID, as in the client's tables.
@@ -42,7 +46,11 @@ struct ImportUnpacker {
     mutating func add(
         _ imports: [ImportedFiles], above inputs: BlobDigest?, admit: (TreeProgress) throws -> Void
     ) throws -> Bool {
-        for imported in imports.reversed() { try add(imported, admit: admit) }
+        for imported in imports.reversed() {
+            changed = imported.ancestors?.isEmpty == false ? [] : nil
+            try add(imported, admit: admit)
+            try supersedeAncestors(of: imported)
+        }
         leftOut.formUnion(outdated.intersection(deferred))
         var own: Set<TreePath> = []
         if let inputs, !deferred.isEmpty || !outdated.isEmpty {
@@ -94,22 +102,36 @@ struct ImportUnpacker {
             }
         }
         let remade = try remadeFiles(in: imported.parts)
+        var omitted = Set(folders).union(superseded[imported.parent] ?? [])
+        // A project's .git never comes home, so the next step does not get it either.
+        if imported.ancestors != nil, path.isRoot { omitted.insert(try TreePath(".git")) }
         for part in imported.parts {
             let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
             if try add(
-                part, below: path, omitting: Set(folders), yielding: remade, suffix: suffix,
+                part, below: path, omitting: omitted, yielding: remade, suffix: suffix,
                 admit: admit)
             {
                 hasMatch = true
             }
         }
-        guard hasMatch else {
+        guard hasMatch || superseded[imported.parent]?.contains(path) == true else {
             throw WorkInputs.Failure.task(
                 "\(FileTreeError.quoted(imported.path)) is not among the outputs of task "
                     + "\(imported.parent); check the path in --upload-from")
         }
         omittedMemberCount = max(omittedMemberCount, imported.omittedMemberCount)
         overwritten = overwritten ?? imported.overwritten
+    }
+
+    /// Hides the ancestors' versions of what a step has written, or has deleted with `--delete`.
+    private mutating func supersedeAncestors(of imported: ImportedFiles) throws {
+        guard var paths = changed.take() else { return }
+        let wanted = try TreePath(imported.path)
+        for tree in imported.deletions?.marks ?? [] {
+            let deleted = try OutputMarks(tree, from: blobs.reader(of: tree)).deleted
+            paths.formUnion(deleted.filter(wanted.contains))
+        }
+        for ancestor in imported.ancestors ?? [] { superseded[ancestor, default: []].formUnion(paths) }
     }
 
     /// The paths that one output part carried over from its inputs, while another part wrote them.
@@ -183,13 +205,16 @@ struct ImportUnpacker {
         let marks = try marks(of: part)
         let companions = marks.deleted.filter { $0.mainFile.map(layers.has) == false }
         var (files, leftOut): (Set<TreePath>, Set<TreePath>) = ([], [])
+        var changed = self.changed.take()
         let isFound = try layers.add(
             manifest, below: path, except: replaced, omitting: omitted,
             deferring: { [outdated] in
+                if marks.isMade($0) { changed?.insert($0) }
                 if outdated.contains($0) { return leftOut.insert($0).inserted }
                 if remade.contains($0), marks.carried.contains($0) { return true }
                 return marks.unchanged.contains($0) && files.insert($0).inserted
             }, suffix: suffix, from: source, admit: admit)
+        self.changed = changed
         self.leftOut.formUnion(leftOut)
         outdated.formUnion(companions.filter { $0.mainFile.map(layers.has) == true })
         files.subtract(deferred)

@@ -85,6 +85,7 @@ struct InputLayers {
                 $0.string($1)
             }
             writer.list(imported.marks) { $1.encode(into: &$0) }
+            writer.bool(imported.ancestors != nil)
             writer.bool(imported.deletions != nil)
             writer.bool(imported.deletions?.isSubmitter == true)
             writer.varint(UInt64(imported.omittedMemberCount))

@@ -141,18 +141,23 @@ struct WorkFolder: Sendable {
 
     /// The selection of the task's outputs; `nil` for all new or changed files.
     func outputs(of files: TaskFiles) throws -> PackSelection? {
+        try patterns(of: files).map(PackSelection.matching)
+    }
+
+    /// The patterns that the outputs match; `nil` if the task has none.
+    func patterns(of files: TaskFiles) throws -> DownloadGlobs? {
         guard !files.downloads.isEmpty else { return nil }
         var globs = try DownloadGlobs(files.downloads)
         for path in homePaths ?? [] { globs.add(path) }
-        return .matching(globs)
+        return globs
     }
 
     /// Packs a selection of the folder, without its mount points; links stay links.
     func pack(
         _ selection: PackSelection?, into writer: TreeWriter, sizeBytesMax: UInt64,
-        ticket: LargeJobLimit.Ticket
+        ticket: LargeJobLimit.Ticket, options: PackOptions = PackOptions()
     ) throws -> FileTree {
-        var options = PackOptions()
+        var options = options
         options.progress = { ticket.admit($0) }
         options.sizeBytesMax = sizeBytesMax
         return try select(selection, options) { top, options in
@@ -170,7 +175,11 @@ struct WorkFolder: Sendable {
         var options = options
         switch selection {
         case .below?: break
-        default: options.filter = RestoredFiles(in: self)?.decide
+        default:
+            guard let restored = RestoredFiles(in: self) else { break }
+            options.filter = { [other = options.filter] in
+                max(restored.decide($0, $1), other?($0, $1) ?? .include)
+            }
         }
         func select(_ top: String, changes: PackSelection) throws -> Value {
             options.selection = try LinkTargets(in: top, changes: changes, tops: names?.tops ?? [])

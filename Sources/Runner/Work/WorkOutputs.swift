@@ -31,6 +31,8 @@ package struct SnapshotFailure: Error, Hashable, Sendable {
 final class WorkOutputs: Sendable {
     /// How many snapshots are taken at once; more are refused.
     static let snapshotsMax = 32
+    /// How many caches a folder has for the paths that clients follow.
+    private static let roundCachesMax = 16
 
     let lent: LentTrees
     private let blobs: BlobStore
@@ -120,6 +122,25 @@ final class WorkOutputs: Sendable {
         }
     }
 
+    /// Stores the outputs so far at or below a path, and reads only what has changed since the last time.
+    private func storeRound(below path: TreePath, of folder: WorkFolder, _ files: TaskFiles) throws
+        -> FileTree
+    {
+        try limit.run { ticket in
+            let writer = blobs.writer(for: .outputs)
+            let number = Int(BlobDigest(hashing: path.bytes).bytes[0]) % Self.roundCachesMax
+            let cache = UploadCache(path: "\(folder.directory)/followed-\(number)")
+            var options = PackOptions()
+            (options.cache, options.growthSource) = (cache, blobs.treeSource)
+            options.presentBlobs = Set(try cache.blobs().filter(writer.contains))
+            options.narrow(to: path, matching: try folder.patterns(of: files))
+            let tree = try folder.pack(
+                nil, into: writer, sizeBytesMax: sizeBytesMax, ticket: ticket, options: options)
+            if tree.entryCount > 0 { try writer.commit(tree) }
+            return tree
+        }
+    }
+
     /// Asynchronously snapshots `path`, or else the outputs so far; `isLending` skips storing it.
     func snapshot(
         _ id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool,
@@ -153,13 +174,17 @@ final class WorkOutputs: Sendable {
             let message = "the task has no \(TaskFiles.directory) folder on its node"
             return .failure(SnapshotFailure(.notFound, message))
         }
-        let wanted: TreePath?
+        let scope: SnapshotScope
         do {
-            wanted = try path.map { try TreePath($0) }
+            scope = try SnapshotScope(path)
         } catch {
             return .failure(SnapshotFailure(.invalid, "\(error)"))
         }
         do {
+            let wanted = scope.path
+            if scope.isFollowed {
+                return .success(try storeRound(below: wanted ?? .root, of: folder, files))
+            }
             let selection = try wanted.map { PackSelection.below($0) } ?? folder.outputs(of: files)
             let mustExist = wanted?.isRoot == false
             let tree =

@@ -13,6 +13,9 @@ extension ServerError {
     /// Whether the task takes no input, or takes none any more.
     var isNoInput: Bool { subcode == ErrorBody.noInput || code == .conflict && wasWorded(.noInput) }
 
+    /// Whether the node does not know a field at the top of a request.
+    func lacksField(_ name: String) -> Bool { ReleasedError.unknownRequestField(name).isSaid(by: message) }
+
     /// The feature that the node is too old for, if it rejected a submission's field.
     var lackedFeature: String? {
         if ReleasedError.unknownField("delete").isSaid(by: message) { return "apply --delete" }
@@ -30,8 +33,9 @@ extension ServerError {
     /// The spec without its local folder and shell fields, if the node rejected those.
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
-        (older.localFolder, older.localOptions) = (nil, nil)
-        // Version 0.4.0 accepts the next three fields, so drop them only on a second rejection.
+        // Each rejection drops the fields of one more release: 0.6.0, 0.5.0, then 0.4.0.
+        (older.localCommit, older.localChanges) = (nil, nil)
+        if older == spec { (older.localFolder, older.localOptions) = (nil, nil) }
         if older == spec {
             (older.localPaths, older.localHome, older.localVariables) = (nil, nil, nil)
         }

@@ -30,6 +30,8 @@ extension Connection {
                 request, to: "\(APIPaths.task(id))/retry", Self.subject(request.id))
         } catch let failure as ClientFailure where failure.refusal?.isUnknownPath == true {
             throw ClientFailure(upgradeAdvice(for: "retry tasks"))
+        } catch let failure as ClientFailure where failure.refusal?.lacksField("changes") == true {
+            throw ClientFailure(upgradeAdvice(for: "retry a task with other options"))
         }
     }
 

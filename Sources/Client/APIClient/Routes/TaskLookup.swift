@@ -20,9 +20,8 @@ extension Connection {
             }
         }
         guard let named = try await newestTask(named: idOrName) else {
-            if Self.isID(idOrName), !Self.isLongID(idOrName) {
-                return try await task(withArrayID(idOrName))
-            }
+            if let member = try await memberID(named: idOrName) { return try await task(member) }
+            if Self.isID(idOrName), !Self.isLongID(idOrName) { return try await task(idOrName) }
             guard let (id, script) = await task(running: idOrName) else { throw failure }
             guard orScript else {
                 throw ServerError(
@@ -44,8 +43,9 @@ extension Connection {
         let idOrName = try Self.expanded(word)
         guard TaskID(idOrName) == nil else { return idOrName }
         guard let named = try await newestTask(named: idOrName) else {
+            if let member = try await memberID(named: idOrName) { return member }
             guard Self.isID(idOrName) else { throw Connection.noTask(idOrName) }
-            return try await withArrayID(idOrName)
+            return idOrName
         }
         var byID: String?
         do {
@@ -91,13 +91,22 @@ extension Connection {
         return try await newestTask(named: word) != nil
     }
 
-    /// Replaces the array name `A` in `A_17` with its ID, so that it can't match another ID.
-    private func withArrayID(_ word: String) async throws -> String {
-        guard let member = MemberID(word), !Self.isLongID(word),
-            let named = try await newestTask(named: member.array)
-        else { return word }
-        named.announce()
-        return MemberID(array: named.id, index: member.index).description
+    /// The ID of the member `NAME_17`; a retry that lacks it stands for the array that it continues.
+    private func memberID(named word: String) async throws -> String? {
+        let fields = word.fields(separatedBy: "_")
+        let name = fields.dropLast().joined(separator: "_")
+        guard !Self.isLongID(word), TaskFilter.isName(name),
+            let index = MemberID("0_\(fields.last ?? "")")?.index,
+            let named = try await newestTask(named: name)
+        else { return nil }
+        let earlier = named.olderCount == 0 ? nil : try await task(named.id).array?.retryOf
+        guard let earlier else {
+            named.announce()
+            return MemberID(array: named.id, index: index).description
+        }
+        let ids = ([named.id] + earlier.reversed()).map { MemberID(array: $0, index: index).description }
+        for id in ids where try await task(ifKept: id) != nil { return id }
+        return ids[0]
     }
 
     /// Replaces `@last` with the last task's ID, also in `@last_17`.

@@ -81,6 +81,35 @@ extension Connection {
             .POST, route, SnapshotRequest(path: path, attempt: attempt), timeout: BlobAPI.treeWait)
     }
 
+    /// Snapshots the outputs so far of a running task, member or rank, at the cost of what has changed.
+    package func outputsSoFar(of id: String, rank: Int?, below path: String?) async throws -> TreeView {
+        let route = APIPaths.path("\(APIPaths.task(id))/snapshot", rank: rank)
+        return try await call(
+            .POST, route, SnapshotRequest(path: path, follow: true), timeout: BlobAPI.treeWait)
+    }
+
+    /// The files that were sent with a task.
+    package func inputs(of id: String) async throws -> TreeView {
+        do {
+            return try await call(
+                .POST, "\(APIPaths.task(id))/snapshot", SnapshotRequest(path: nil, inputs: true))
+        } catch let error as ServerError where error.lacksField("inputs") {
+            throw ClientFailure(upgradeAdvice(for: "give a task's inputs"))
+        }
+    }
+
+    /// A row for a task, or for each member of an array.
+    package func rows(of id: String) async throws -> [RowView] {
+        var rows: [RowView] = []
+        _ = try await askNewRoute(for: "compare runs") {
+            try await readFrames(APIPaths.rows(id)) { (more: [RowView]) -> Never? in
+                rows += more
+                return nil
+            }
+        }
+        return rows
+    }
+
     /// Discards a task's results.
     package func discard(_ task: TaskView) async throws {
         do {

@@ -7,9 +7,9 @@ enum CSV {
     /// The characters that start a formula, including their full-width forms.
     private static let formulaStarts = Set("=+-@\u{FF1D}\u{FF0B}\u{FF0D}\u{FF20}".unicodeScalars)
 
-    /// One record, with its CRLF.
-    static func record(_ cells: [String]) -> String {
-        cells.map(field).joined(separator: ",") + "\r\n"
+    /// One record, with its CRLF; a cell that `isNumber` keeps its sign without an apostrophe.
+    static func record(_ cells: [String], isNumber: (String) -> Bool = { _ in false }) -> String {
+        cells.map { isNumber($0) ? $0 : field($0) }.joined(separator: ",") + "\r\n"
     }
 
     /// A cell with control characters escaped, an apostrophe before a formula, and quotes if needed.

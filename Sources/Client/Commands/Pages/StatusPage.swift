@@ -233,7 +233,11 @@ struct StatusPage {
                 canCopy ? command("cp", "\(shortID):") + (isFromHere ? "" : " results/") : nil
             ),
         ]
-        let sent: [Field] = [("Files sent", files.inputs.map(UsageText.size))]
+        let changes = task.spec?.localChanges == true ? "with changes; for the code, see 'client cp --inputs'" : "with no change to tracked files"
+        let sent: [Field] = [
+            ("Commit", task.spec?.localCommit.map { "\($0.prefix(12)), \(changes)" }),
+            ("Files sent", files.inputs.map(UsageText.size)),
+        ]
         let variables = (task.spec?.localVariables ?? []).map(Shell.quoted)
         return sent + softwareFields + [("Variables", variables.joined(separator: " "))] + fields
             + notices + remarks

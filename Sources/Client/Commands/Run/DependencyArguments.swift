@@ -9,7 +9,7 @@ struct DependencyArguments: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Start when these tasks or arrays are complete. If one ends in another way, this "
-                + "task is canceled. Takes IDs or names, separated by commas. Repeatable.",
+                + "task is canceled. In a project, it starts from the files that your own steps wrote. Takes IDs or names, separated by commas. Repeatable.",
             valueName: "tasks"))
     var after: [String] = []
     @Option(

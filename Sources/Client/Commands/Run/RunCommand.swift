@@ -18,8 +18,8 @@ struct RunCommand: SubmittingCommand {
             data and your exported variables go along, and new and changed files come back. \
             Outside a project, --here sends the current folder.
 
-            In a project, or with --here, --upload or --download, the task starts in /work, which \
-            holds the files that were sent. A local program that is named by a relative path, such \
+            In a project the task starts at the same path as your shell. With --here, --upload or \
+            --download it starts in /work, which holds the files that were sent. A local program that is named by a relative path, such \
             as ./job.sh, is sent along without any option. Files come back when the task ends, also \
             if it failed; a local file that you changed meanwhile is kept. After --detach, get them \
             with 'client cp'.
@@ -48,6 +48,8 @@ struct RunCommand: SubmittingCommand {
               client run ./job.sh --fast
               client run make test
               client run --dry-run python train.py
+              client run --follow python train.py
+              client run -d --after prepare python train.py
               client run -d --checkpoint ckpt python train.py
               client run --download 'out/*.csv' ./train.py
               client run -d --name build --cpus 2 --memory 1G make -j2
@@ -77,6 +79,12 @@ struct RunCommand: SubmittingCommand {
     var idFile: String?
     @Flag(help: "Print what would be sent, its size and the variables, and submit nothing.")
     var dryRun = false
+    @Flag(help: "Bring new and changed files, open ones too, while the task runs.")
+    var follow = false
+    @Option(
+        help: ArgumentHelp(
+            "Bring each member's files to its own folder in this one, named by its values.", valueName: "dir"))
+    var apart: String?
     @Option(help: .pull)
     var pull: PullPolicy?
     @Option(help: .ack)
@@ -133,6 +141,14 @@ struct RunCommand: SubmittingCommand {
         }
         var request = try sharedRequest()
         (request.isDetached, request.ports, request.idFile) = (detach, publish, idFile)
+        (request.files.follows, request.files.apart) = (follow, apart)
+        let returning = (follow ? ["--follow"] : []) + (apart.map { [$0] } ?? []).typed("--apart")
+        guard !detach || returning.isEmpty else {
+            throw ClientFailure(
+                run: "\(returning[0]) cannot be combined with --detach; afterwards, run: client cp "
+                    + "\(Shell.line(returning)) @last:")
+        }
+        request.typedOptions += returning
         try array.read(into: &request)
         request.parents = try dependencies.parents(
             uploads: files.uploadFrom, in: request.files.project)

@@ -29,6 +29,10 @@ struct CopyCommand: AsyncParsableCommand {
             of member 17, and of the other members of its chunk. The files of a task with --nodes \
             are merged in the same way, unless --rank names one rank.
 
+            --apart gives each member a folder that is named by its values. --follow keeps copying \
+            what has changed until the task ends, and extends growing files in place. With --name, \
+            --label, --mine or --submitter, all matching tasks are copied; write :PATH for a path.
+
             Examples:
               client cp @last:
               client cp $id: results/
@@ -37,6 +41,10 @@ struct CopyCommand: AsyncParsableCommand {
               client cp build:'out/*.csv' tables/
               client cp train:progress.log - | tail
               client cp --attempt 1 train:frames .
+              client cp --follow train:runs
+              client cp --apart runs lr:
+              client cp --apart runs --label batch=42 :results
+              client cp --inputs lr_3:train.py -
             """)
 
     @OptionGroup var common: CommonOptions
@@ -44,6 +52,15 @@ struct CopyCommand: AsyncParsableCommand {
         name: [.short, .long],
         help: "Replace local files even if they have changed; the old versions are kept.")
     var force = false
+    @Flag(help: "Keep copying new and changed files, open ones too, until the task ends.")
+    var follow = false
+    @Option(
+        help: ArgumentHelp(
+            "Copy each member, or each task, to its own folder in this one, in place of a destination.",
+            valueName: "dir"))
+    var apart: String?
+    @Flag(help: "Copy the files that were sent with the task, as they were then.") var inputs = false
+    @OptionGroup var selector: TaskSelector
     @OptionGroup var rank: RankOption
     @Option(
         help: ArgumentHelp(
@@ -59,15 +76,38 @@ struct CopyCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Task name, ID, or a unique prefix or suffix of the ID; then a colon and the path.",
             valueName: "task:[path]"))
-    var source: String
+    var source: String?
     @Argument(
         help: ArgumentHelp(
             "Local file or folder, or - to write one file to standard output (default: "
                 + "where an attached run would put the files)."))
     var destination: String?
 
+    /// How many tasks can be followed at once.
+    private static let followedMax = 64
+
+    /// The destination; with a selector it may be the only argument.
+    private var target: String? {
+        apart ?? destination ?? (selector.isGiven && source?.first != ":" ? source : nil)
+    }
+
     func validate() throws {
         _ = try parts()
+        let isOlder = from != nil || attempt != nil
+        let faults: KeyValuePairs = [
+            "--apart names the destination; omit the other one.":
+                apart != nil && (destination != nil || selector.isGiven && source.map { $0.first != ":" } == true),
+            "--apart needs a folder.": apart == "-",
+            "--follow copies to a folder; for a growing file, follow it there with tail -f.": follow && target == "-",
+            "--follow copies the newest files of all ranks; omit --from, --attempt, --rank and --inputs.":
+                follow && (isOlder || inputs || rank.number != nil),
+            "--inputs are the same for every attempt and rank; omit --from, --attempt and --rank.":
+                inputs && (isOlder || rank.number != nil),
+            "--inputs needs a destination, so that your own files stay as they are; name a new folder, or -.":
+                inputs && target == nil,
+            "'-' takes one file of one task; name the task.": selector.isGiven && target == "-",
+        ]
+        if let (fault, _) = faults.first(where: \.value) { throw ValidationError(fault) }
         guard from == nil || attempt == nil && rank.number == nil else {
             throw ValidationError(
                 "--from names a checkpoint of the whole task; omit --attempt and --rank.")
@@ -84,12 +124,20 @@ struct CopyCommand: AsyncParsableCommand {
     /// The error text for a destination that names another task.
     private func refusal(ofSecond word: String) -> String {
         "'\(word)' is a second task, but cp copies from one task to this machine; run it once for "
-            + "each, or for a local folder of that name, write \(Shell.quoted("./\(word)"))"
+            + "each, select several with --name or --label, or for a local folder of that name, write \(Shell.quoted("./\(word)"))"
     }
 
-    /// The task and the path that `source` names.
+    /// The task and the path that `source` names; the task is empty with a selector.
     func parts() throws -> (task: String, path: String) {
-        guard let (task, typed) = split(source) else {
+        guard let source = source ?? (selector.isGiven ? ":" : nil) else {
+            throw ValidationError("Specify a task as TASK:[PATH], or by --name, --label, --mine or --submitter.")
+        }
+        if selector.isGiven, source.first != ":", split(source) != nil || destination != nil {
+            throw ValidationError(
+                "With --name, --label, --mine or --submitter, name no task; write :PATH for a path.")
+        }
+        let selected = selector.isGiven ? ("", source.first == ":" ? String(source.dropFirst()) : "") : nil
+        guard let (task, typed) = selected ?? split(source) else {
             throw ValidationError(
                 destination.flatMap(split) != nil
                     ? "Files can only be copied from a task: client cp TASK:[PATH] DEST. To send "
@@ -101,7 +149,7 @@ struct CopyCommand: AsyncParsableCommand {
             throw ValidationError(refusal(ofSecond: destination))
         }
         let path = TaskCopy.place(of: typed)
-        guard destination != "" else { throw ValidationError("The destination is empty.") }
+        guard target != "" else { throw ValidationError("The destination is empty.") }
         do {
             if !path.isEmpty { _ = try TreePath(path) }
         } catch {
@@ -117,11 +165,47 @@ struct CopyCommand: AsyncParsableCommand {
         if let destination, let other = split(destination)?.task, try await node.namesTask(other) {
             throw ClientFailure(refusal(ofSecond: destination), code: 64)
         }
+        guard selector.isGiven else { return try await copy(name, path, node) }
+        let tasks = try await selector.runs(or: [], node).filter { $0.spec?.files != nil }
+        guard !tasks.isEmpty else { throw ClientFailure("none of those tasks has files that you may copy") }
+        let open = follow ? tasks.filter { !$0.isTerminal } : []
+        guard open.count <= Self.followedMax else {
+            throw ClientFailure("--follow takes \(Self.followedMax) tasks at once; submit more as one array")
+        }
+        var codes: [Int32] = []
+        for task in tasks where !open.contains(task) && codes.allSatisfy({ $0 < 128 }) {
+            codes.append(await code(ofCopying: task.id, path, node))
+        }
+        await withTaskGroup(of: Int32.self) { group in
+            for task in open where codes.allSatisfy({ $0 < 128 }) {
+                group.addTask { await code(ofCopying: task.id, path, node) }
+            }
+            for await code in group { codes.append(code) }
+        }
+        throw ClientExit(codes.max() ?? 0)
+    }
+
+    /// Copies one of several tasks; its failure does not stop the others.
+    private func code(ofCopying task: String, _ path: String, _ node: Connection) async -> Int32 {
+        do {
+            try await reporting { try await copy(task, path, node) }
+            return 0
+        } catch let exit as ClientExit {
+            return exit.code
+        } catch {
+            Output.notice(ClientFailure(error).message)
+            return ClientFailure(error).code
+        }
+    }
+
+    private func copy(_ task: String, _ path: String, _ node: Connection) async throws {
         var copy =
-            if let destination { TaskCopy(of: name, path: path, to: destination, node) } else {
-                try await TaskCopy(of: name, path: path, node)
+            if let target { TaskCopy(of: task, path: path, to: target, node) } else {
+                try await TaskCopy(of: task, path: path, node)
             }
         (copy.force, copy.from, copy.attempt, copy.rank) = (force, from, attempt, rank.number)
+        (copy.follows, copy.isInputs, copy.isApart) = (follow, inputs, apart != nil)
+        copy.isOneOfSeveral = selector.isGiven
         try await copy.run()
     }
 }

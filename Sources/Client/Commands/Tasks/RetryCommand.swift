@@ -15,7 +15,8 @@ struct RetryCommand: AsyncParsableCommand {
             Submits a new task with the same command, options and input files, and prints its ID. \
             For an array, only the members that failed, were lost or were canceled run again, \
             under their old indices. The task must have ended. A start time (--at) is kept only \
-            if the task never started.
+            if the task never started. The options for resources, time and placement replace the \
+            task's own.
 
             A task with --checkpoint resumes from its newest checkpoint, and so does each member \
             of an array. --from chooses the checkpoint before it, or a folder that was set aside. \
@@ -24,6 +25,7 @@ struct RetryCommand: AsyncParsableCommand {
 
             Examples:
               client wait "$(client retry 3f9a)"
+              client retry --memory 8G lr
               client retry --from 5c01d2e7 3f9a && client cancel 3f9a
             """)
 
@@ -36,6 +38,7 @@ struct RetryCommand: AsyncParsableCommand {
             "Resume from this checkpoint or set-aside folder, as named by 'client status'.",
             valueName: "name"))
     var from: String?
+    @OptionGroup(title: "Options that replace the task's own") var changes: RetryArguments
     @Argument(help: .taskOrMember) var id: String
 
     func validate() throws {
@@ -45,14 +48,15 @@ struct RetryCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let connection = try common.connection
+        let (connection, changes) = (try common.connection, try changes.read())
         let task = try await connection.findTask(id)
         // No spec means no access; skip this check, since the node will refuse the retry.
         if let from, task.spec != nil { _ = try task.checkpoint(named: from, connection) }
         // Send `fresh` only for a task with checkpoints: older nodes lack the field.
         let dropsCheckpoints = fresh && task.spec?.checkpoint != nil
-        let request = RetryRequest(
+        var request = RetryRequest(
             id: TaskID.new(), ack: ack, fresh: dropsCheckpoints ? true : nil, from: from)
+        request.changes = changes
         let reply = try await connection.retry(task.id, request)
         if task.spec?.files?.inputs != nil {
             UploadCacheFolder()?.copyRecord(of: task.id, for: reply.task.id)
@@ -81,5 +85,42 @@ struct RetryCommand: AsyncParsableCommand {
         Output.notice(
             "the retry runs the files as they were sent, without your changes to \(edits); to use "
                 + "those, \(variables)run: client cancel \(id); \(line.textFromHere)")
+    }
+}
+
+/// The flags of `client run` that a retry may change.
+struct RetryArguments: ParsableArguments {
+    @Option(for: \.cpus) var cpus: String?
+    @Option(for: \.memory) var memory: String?
+    @Option(for: \.pids) var pids: String?
+    @Option(for: \.gpus) var gpus: String?
+    @Option(for: \.resources) var resources: [String]
+    @Option(for: \.container.disk) var disk: String?
+    @Option(for: \.container.shmSize) var shmSize: String?
+    @Option(for: \.timeoutSeconds) var timeout: String?
+    @Option(for: \.graceSeconds) var grace: String?
+    @Option(for: \.notBefore) var notBefore: String?
+    @Option(for: \.constraints) var constraints: [String]
+    @Option(for: \.priority, parsing: .unconditional) var priority: String?
+    @Flag(for: \.preemptible) var preemptible: Bool
+
+    /// The changes; `nil` if there are none, since older nodes lack the field.
+    func read() throws -> RetryChanges? {
+        var changes = RetryChanges()
+        do {
+            try changes.view.set(\.resources, from: resources)
+            // Set the constraints before the GPUs, since a GPU model adds one.
+            try changes.view.set(\.constraints, from: constraints)
+            try changes.view.set(\.preemptible, from: preemptible)
+            let values: KeyValuePairs<PartialKeyPath<SpecView>, String?> = [
+                \.cpus: cpus, \.memory: memory, \.pids: pids, \.gpus: gpus, \.container.disk: disk,
+                \.container.shmSize: shmSize, \.timeoutSeconds: timeout, \.graceSeconds: grace,
+                \.priority: priority, \.notBefore: try StartTime.resolve(notBefore),
+            ]
+            for (field, value) in values { try changes.view.set(field, from: value) }
+        } catch let failure as ClientFailure {
+            throw ClientFailure("retry: \(failure.cause)", code: 64)
+        }
+        return changes == RetryChanges() ? nil : changes
     }
 }

@@ -39,6 +39,7 @@ struct StatusCommand: AsyncParsableCommand {
         case .table, .wide:
             Output.lines(await lines(of: task, connection, isTerminal: Screen.columns != nil))
             await OutputTail.show(for: task, connection)
+            Output.notice(await RetryAdvice(for: task, connection).line(for: task))
             await NetworkHint.show(for: task, connection)
         }
     }

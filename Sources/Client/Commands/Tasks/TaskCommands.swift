@@ -60,7 +60,12 @@ struct LogsCommand: AsyncParsableCommand {
         let task = try await connection.findTask(id)
         try task.check(rank: rank.number)
         connection = connection.following([task])
-        if task.array != nil { return try await printArray(task.id, selection, connection) }
+        if task.array != nil {
+            if follow { await noteRunningMembers(of: task, connection) }
+            try await printArray(task.id, selection, connection)
+            if !follow { await noteRunningMembers(of: task, connection) }
+            return
+        }
         guard !tag || task.ranks != nil else {
             throw ClientFailure("--tag needs an array or ranks, and \(id) has neither")
         }
@@ -71,6 +76,17 @@ struct LogsCommand: AsyncParsableCommand {
         if ending.hasGap, task.ranks != nil {
             throw ClientFailure("some of the ranks' output is missing")
         }
+    }
+
+    /// Says where to find the output that an array's log does not have yet.
+    private func noteRunningMembers(of array: TaskView, _ connection: Connection) async {
+        guard !array.isTerminal, let counts = array.array?.counts, counts[.running] > 0 else { return }
+        let running = try? await connection.runningChunks(limit: 10_000).firstMembers(of: [array.id])
+        let word = id == array.name ? id : CompactTaskTable.shortID(array.id)
+        Output.notice(
+            "the output of a running member comes here when it has ended; to see it now, run: client logs -f "
+                + "\(word)_\(running?.first.map { "\($0.index)" } ?? "INDEX"); for each one's last line: client "
+                + "compare \(word)")
     }
 
     private func printArray(_ array: String, _ selection: LogSelection, _ connection: Connection)
@@ -191,7 +207,8 @@ struct WaitCommand: AsyncParsableCommand {
         for task in tasks.map(\.id) {
             let end = try await ends.end(of: task)
             Output.line(tasks.count > 1 ? "\(task) \(end.state)" : end.state.name)
-            let own = TaskEnd.code(ofAwaited: end, name: tasks.count > 1 ? task : nil)
+            let advice = await RetryAdvice(for: end, connection)
+            let own = TaskEnd.code(ofAwaited: end, name: tasks.count > 1 ? task : nil, advice: advice)
             if code == 0 {
                 code = own
                 await OutputTail.show(for: end, connection)

@@ -56,6 +56,17 @@ struct TaskSelector: ParsableArguments {
         throw absence(in: states)
     }
 
+    /// The named or selected tasks, without the arrays that a retry among them continues.
+    func runs(or ids: [String], _ connection: Connection) async throws -> [TaskView] {
+        var (found, seen) = ([TaskView](), Set<String>())
+        for id in try await tasks(or: ids, in: [], connection) {
+            let task = try await connection.findTask(id)
+            if seen.insert(task.id).inserted { found.append(task) }
+        }
+        let continued = Set(found.flatMap { $0.array?.retryOf ?? [] })
+        return found.filter { !continued.contains($0.id) }
+    }
+
     /// The error for a selection that matches no task in some states.
     func absence(in states: [RunState]) -> ClientFailure {
         let called = (name.map { "--name \($0)" } + label.map { "--label \($0)" } + owner.words)

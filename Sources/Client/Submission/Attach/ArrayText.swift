@@ -20,7 +20,7 @@ package enum ArrayText {
         task.array.map { "[\(counts($0))] " } ?? ""
     }
 
-    /// Describes how an incomplete array ended, and how to rerun the rest.
+    /// Describes how an incomplete array ended.
     static func summary(of task: TaskView, _ array: ArrayProgressView, subject: String) -> [String]
     {
         let end = task.state == .failed ? "failed" : "was \(task.state)"
@@ -43,6 +43,6 @@ package enum ArrayText {
                     "to take a faulty card out: client cluster up NODE --set exclude-gpu+=INDEX")
             }
         }
-        return lines + ["to run the members that are not complete again: client retry \(task.id)"]
+        return lines
     }
 }

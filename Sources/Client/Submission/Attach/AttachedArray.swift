@@ -14,6 +14,7 @@ final class AttachedArray {
     private let files: FileReturn
     private let grid: Grid?
     private let download: Download?
+    private let follower: Follower?
     private let bar = ArrayProgressBar()
     private var feed: ChunkFeed
     /// The size of the files that stay on the nodes.
@@ -36,7 +37,9 @@ final class AttachedArray {
         (self.interrupts, self.connection) = (interrupts, connection)
         feed = ChunkFeed(of: array.id, connection)
         grid = try? submission.request.spec.checkedGrid()
-        let files = submission.fileReturn
+        var (files, array) = (submission.fileReturn, array)
+        array.spec = array.spec ?? submission.request.spec
+        follower = submission.follows ? files.follower(of: array) : nil
         self.files = files
         resumed = ResumedMembers(of: array, files.api)
         download = files.isWanted ? files.download(of: array) : nil
@@ -56,6 +59,7 @@ final class AttachedArray {
         var output = ArrayOutput(of: array.id, connection, keepsOrder: keepsOrder, printer: printer)
         let hint = QueueHint.begin(for: array, submission.hasParents, connection, .init())
         defer { hint.cancel() }
+        let following = Task { [follower] in await follower?.follow() }
         var ended: TaskView
         do {
             defer { bar.finish() }
@@ -66,15 +70,20 @@ final class AttachedArray {
             }
             try await output.finish()
         } catch {
+            following.cancel()
+            await following.value
             throw await failure(after: error)
         }
+        following.cancel()
+        await following.value
         interrupts.stop()
         try await reporting(code: 125) { try await reportFiles(of: ended) }
         if ended.state == .failed {
             ended.array?.failedOn = try? await connection.task(array.id).array?.failedOn
         }
         ended.spec = ended.spec ?? submission.request.spec
-        let code = TaskEnd.code(of: ended, lacksOutput: output.printer.hasGap)
+        let advice = await RetryAdvice(for: ended, connection)
+        let code = TaskEnd.code(of: ended, lacksOutput: output.printer.hasGap, advice: advice)
         if await submission.leftBehind?.show(
             for: ended, sentAs: submission.request.spec, connection) != true
         {

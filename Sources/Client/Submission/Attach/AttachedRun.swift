@@ -27,7 +27,12 @@ struct AttachedRun {
         let isUrgent = typing != nil || task.ranks?.count == 1
         let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
         let liveSync = submission.liveSync(of: task)
-        let following = Task { [task] in await liveSync?.follow(task.id) }
+        var files = liveSync?.ending ?? submission.fileReturn
+        let follower = submission.follows ? files.follower(of: task) : nil
+        let following = Task { [task] in
+            await liveSync?.follow(task.id)
+            await follower?.follow()
+        }
         var attachment = Attachment(to: task.id, .init(), lines, connection.following([task]))
         attachment.isInteractive = true
         let ending: LogFeed.Ending
@@ -37,7 +42,7 @@ struct AttachedRun {
             ending = try await attachment.print(follows: true)
         } catch {
             await Self.end(following)
-            throw await failure(after: error, liveSync)
+            throw await failure(after: error, files, liveSync)
         }
         await Self.end(following)
         terminal?.restore()
@@ -47,12 +52,13 @@ struct AttachedRun {
         if let ended = ending.task {
             FileNotices.show(ended, isAttached: true)
             checkpoints.show(of: ended)
-            fileCode = await returnFiles(of: ended, liveSync)
+            fileCode = await returnFiles(of: ended, files, liveSync)
         }
         if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
         Output.notice(ending.gap)
         guard let ended = ending.task else { return }
-        let code = TaskEnd.code(of: ended, lacksOutput: ending.lacksOutput)
+        let advice = await RetryAdvice(for: ended, connection)
+        let code = TaskEnd.code(of: ended, lacksOutput: ending.lacksOutput, advice: advice)
         Output.notice(submission.explanation(for: ended))
         if await submission.leftBehind?.show(
             for: ended, sentAs: submission.request.spec, connection) != true
@@ -63,15 +69,15 @@ struct AttachedRun {
         throw ClientExit(code == 0 ? fileCode ?? 0 : code)
     }
 
-    private static func end(_ following: Task<Void?, Never>) async {
+    private static func end(_ following: Task<Void, Never>) async {
         following.cancel()
-        _ = await following.value
+        await following.value
     }
 
     /// Downloads the task's files; returns an exit code if that fails.
-    private func returnFiles(of ended: TaskView, _ liveSync: LiveSync?) async -> Int32? {
+    private func returnFiles(of ended: TaskView, _ files: FileReturn, _ liveSync: LiveSync?) async -> Int32? {
         let code = await liveSync?.finish(ended)
-        return await (liveSync?.ending ?? submission.fileReturn).run(for: ended) ?? code
+        return await files.run(for: ended) ?? code
     }
 
     /// Waits up to 2 s for the outputs to be replicated, in case the node is switched off next.
@@ -85,18 +91,18 @@ struct AttachedRun {
     }
 
     /// Stops the task if its output cannot be written, and still fetches its files.
-    private func failure(after error: any Error, _ liveSync: LiveSync?) async -> any Error {
+    private func failure(after error: any Error, _ files: FileReturn, _ liveSync: LiveSync?) async -> any Error {
         // Check for a closed terminal, which may have caused this error.
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
-        if submission.fileReturn.isWanted {
+        if files.isWanted {
             terminal?.restore()
             var waiter = TaskWaiter(of: [task], connection)
             if isHungUp || Output.failure != nil, let ended = try? await waiter.end(of: task.id) {
                 interrupts.stop()
-                _ = await returnFiles(of: ended, liveSync)
+                _ = await returnFiles(of: ended, files, liveSync)
             } else {
-                let command = submission.fileReturn.command(for: task.id)
+                let command = files.command(for: task.id)
                 Output.notice("to get the task's files, run: \(command)")
             }
         }

@@ -84,6 +84,12 @@ package struct RunRequest {
     ) {
         var spec = try checkedSpec()
         spec.dependencies = try await Parents.resolve(parents, isJob: isJob, connection).nonEmpty
+        let api = BlobAPI(connection)
+        if let project = files.project, let given = spec.dependencies, !isJob {
+            var steps = Steps(in: project, api)
+            spec.dependencies = try await steps.expand(given)
+            steps.notices.forEach(Output.notice)
+        }
         // Read the entries first: the program that writes them may also write the files.
         let list = try readEntries(into: &spec)
         try Self.check(spec)
@@ -92,7 +98,11 @@ package struct RunRequest {
         Output.notice(advice)
         notices(about: spec).forEach(Output.notice)
         try await connection.open()
-        let api = BlobAPI(connection)
+        if files.follows {
+            do { try await Follower.check(api) } catch let failure as ClientFailure {
+                throw ClientFailure(run: failure.message)
+            }
+        }
         let plan = try await RunPlan(
             spec, files, choosesVariables: !isJob, cluster: ClusterFacts(api))
         plan.notices.forEach(Output.notice)

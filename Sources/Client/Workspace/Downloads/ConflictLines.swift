@@ -6,10 +6,13 @@ struct ConflictLines {
     private struct Line {
         let reason: MergeConflict.Reason
         let first: String
+        let advice: String?
         var others: [String] = []
         var moreCount = 0
     }
 
+    /// What avoids a clash between the members of an array.
+    static let apartAdvice = "to give each member its own folder, add --apart DIR"
     /// How many further versions a line names.
     private static let namedMax = 9
 
@@ -17,7 +20,7 @@ struct ConflictLines {
 
     mutating func add(
         _ conflict: MergeConflict, change: String = "has changed since the task was submitted",
-        version: String = "the task's version"
+        version: String = "the task's version", advice: String? = nil
     ) {
         let (path, other) = (LocalMerge.shown(conflict.path), LocalMerge.shown(conflict.savedAs))
         if let index = lines.firstIndex(where: { $0.reason == conflict.reason }) {
@@ -38,7 +41,7 @@ struct ConflictLines {
         lines.append(
             Line(
                 reason: conflict.reason,
-                first: "kept \(path), which \(cause); \(version) is \(other)"))
+                first: "kept \(path), which \(cause); \(version) is \(other)", advice: advice))
     }
 
     /// The lines for the conflicts added since the last call.
@@ -46,7 +49,7 @@ struct ConflictLines {
         defer { lines = [] }
         return lines.map {
             "client: \($0.first)" + ($0.others.isEmpty ? "" : "; likewise ")
-                + $0.others.listed(of: $0.others.count + $0.moreCount)
+                + $0.others.listed(of: $0.others.count + $0.moreCount) + ($0.advice.map { "; \($0)" } ?? "")
         }
     }
 }

@@ -20,6 +20,14 @@ package final class Download: @unchecked Sendable {
         case run
         /// A round of live sync; nothing counts as fetched.
         case liveSync
+        /// A round of `--follow`, whose files can be taken back.
+        case follow
+        /// `client cp --inputs`; `force` is as for a copy.
+        case inputs(force: Bool)
+
+        var isForced: Bool { self == .copy(force: true) || self == .inputs(force: true) }
+        var isRound: Bool { self == .liveSync || self == .follow }
+        var isInputs: Bool { if case .inputs = self { true } else { false } }
     }
 
     /// The local folder, with its cache and sync state.
@@ -32,11 +40,18 @@ package final class Download: @unchecked Sendable {
         var comparison: LocalComparison?
         /// The state of live sync, if this download continues it.
         var liveSync: LiveSyncFiles?
+        /// The state of `--follow`, if this download makes its rounds or continues them.
+        var followed: FollowedFiles?
+        /// Whether each member of an array gets its own folder in `path`.
+        var isApart = false
         /// Where the files of the task's home go; if `nil`, they are copied as a folder like any other.
         var home: HomeTargets?
         /// Outside the project: the folder among the project's backups that gets every replaced file.
         var backups: [String]?
         var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
+
+        /// Whether `path` is the copy's name, and not a folder to put it in.
+        var namesCopy: Bool { LocalPath(path).type != S_IFDIR && path.utf8.last != UInt8(ascii: "/") }
     }
 
     let reader: PartReader
@@ -53,15 +68,16 @@ package final class Download: @unchecked Sendable {
     private let request: FileSelection.Request
     private let purpose: Purpose
     private let destination: Destination
-    /// Whether the destination is the copy's name, and not a folder to put it in.
+    /// Whether the destination was the copy's name when the first file came.
     private let isRenaming: Bool
     private let local: LocalMerge
     private var fetched: FetchedResults
     private var missing = MissingParts()
+    private lazy var grid = try? task.spec?.checkedGrid()
+    private lazy var memberFolders = MemberFolders(in: destination.path, grid: grid)
+    private lazy var runFolders = RunFolders()
     /// The download's start time; older local files can't be from another rank or chunk.
     private lazy var startNanoseconds = Self.nextFileTime()
-    /// Held while files are written.
-    private let writing = Mutex(())
 
     /// The most parts in a batch, and roughly the most entries.
     private static let batchCountMax = 2_048
@@ -79,11 +95,12 @@ package final class Download: @unchecked Sendable {
         (self.request, self.task, self.purpose) = (request, task, purpose)
         (self.destination, reader) = (destination, PartReader(api))
         local =
-            destination.liveSync?.local ?? LocalMerge(of: task.id, records: destination.records())
+            destination.liveSync?.local ?? destination.followed?.local
+            ?? LocalMerge(
+                of: task.id, records: destination.records(),
+                author: purpose.isInputs ? "\(task.id) inputs" : nil)
         fetched = FetchedResults(of: task.id, api.connection)
-        isRenaming =
-            LocalPath(destination.path).type != S_IFDIR
-            && destination.path.utf8.last != UInt8(ascii: "/")
+        isRenaming = destination.followed?.isRenaming ?? destination.namesCopy
         if purpose == .run, case .all(let patterns) = request { unmatched = patterns }
     }
 
@@ -99,6 +116,13 @@ package final class Download: @unchecked Sendable {
             $0.files != nil || $0.marks != nil && destination.comparison != nil
         }[...]
         doneCount.add(parts.count - due.count, ordering: .relaxed)
+        if let followed = destination.followed {
+            try await reader.blocking { [self] in
+                try local.writing.withLock { _ in
+                    for part in parts where part.files == nil { try followed.settle(part, reader) }
+                }
+            }
+        }
         while !due.isEmpty {
             var (entryCount, sizeBytes) = (UInt64(0), UInt64(0))
             let batch = due.prefix(Self.batchCountMax).prefix {
@@ -108,10 +132,33 @@ package final class Download: @unchecked Sendable {
                 return hasRoom
             }
             due.removeFirst(batch.count)
-            try await reader.blocking { [self] in try prefetch(batch) }
+            try await reader.blocking { [self] in try local.writing.withLock { _ in try prefetch(batch) } }
             for part in batch {
                 try await merge(part)
                 doneCount.add(1, ordering: .relaxed)
+            }
+        }
+    }
+
+    /// Writes one round of `--follow`; a part that fails does not hold up the others.
+    func mergeRound(_ parts: [ResultPart]) async throws {
+        guard let followed = destination.followed else { return }
+        try await reader.blocking { [self] in
+            try reader.fetchManifests(of: parts)
+            try local.writing.withLock { _ in
+                let results = parts.map { part in
+                    Result {
+                        guard try followed.begin(part, reader), let files = part.files else { return }
+                        _ = try write(part, files, try reader.marks(of: part))
+                    }
+                }
+                local.report()
+                if let names = followed.takeWithheld() {
+                    Output.notice(
+                        "\(names) will come at the end, since another version has that name here"
+                            + (task.array == nil ? "" : "; \(ConflictLines.apartAdvice)"))
+                }
+                for result in results { try result.get() }
             }
         }
     }
@@ -120,8 +167,10 @@ package final class Download: @unchecked Sendable {
     package func finish() async {
         reportFetched()
         await fetched.wait()
-        writing.withLock { _ in local.report() }
+        local.writing.withLock { _ in local.report() }
         Output.notice(missing.summary)
+        guard destination.followed?.hasLeftovers == true, reader.interruption.signal == nil else { return }
+        Output.notice("kept the files that came during the run, though no final version has followed them")
     }
 
     /// Runs `merges`, then calls `finish` even if they throw.
@@ -138,11 +187,28 @@ package final class Download: @unchecked Sendable {
     /// Stops the download, and blocks until nothing is being written.
     package func halt() {
         reader.interruption.note(SIGINT)
-        writing.withLock { _ in local.report() }
+        destination.followed?.isHalted.store(true, ordering: .relaxed)
+        local.writing.withLock { _ in local.report() }
     }
 
     /// Whether the files are final rather than a snapshot; always true for an array's chunks.
-    private var hasEnded: Bool { task.isTerminal || task.array != nil }
+    private var hasEnded: Bool {
+        purpose != .follow && !purpose.isInputs && (task.isTerminal || task.array != nil)
+    }
+
+    /// Where a part's files go.
+    private func destination(of part: ResultPart) throws -> Destination {
+        guard destination.isApart, let indices = members(of: part) else { return destination }
+        var own = destination
+        own.path = try memberFolders.path(ofMembers: indices)
+        return own
+    }
+
+    /// The indices of the members that wrote a part; `nil` outside an array.
+    private func members(of part: ResultPart) -> String? {
+        if case .chunk(_, let indices) = part.writer { return indices }
+        return task.member.map { "\($0.index)" }
+    }
 
     /// Fetches the parts' manifests and queues their blobs; the merge reports other errors.
     private func prefetch(_ parts: ArraySlice<ResultPart>) throws(Unreachable) {
@@ -154,9 +220,10 @@ package final class Download: @unchecked Sendable {
                 else { continue }
                 let (manifest, source) = try reader.open(files)
                 let selection = try selection(of: part, manifest, source)
+                let path = try destination(of: part).path
                 let blobs = try TreeUnpacker.blobs(
-                    toMerge: manifest, from: source, into: destination.path,
-                    options: options(for: part, selection, into: destination.path, hasEnded: false))
+                    toMerge: manifest, from: source, into: path,
+                    options: options(for: part, selection, into: path, hasEnded: false))
                 prefetch.plan(blobs, of: manifest.tree.digest)
             }
         } catch let error as Unreachable {
@@ -169,11 +236,14 @@ package final class Download: @unchecked Sendable {
             let isWhole = try await reader.blocking { [self] in
                 let marks = try reader.marks(of: part)
                 destination.comparison?.add(marks, from: part.marks)
-                if destination.home != nil { local.noteDeletions(inHome: marks) }
-                guard let files = part.files else { return false }
-                return try writing.withLock { _ in try write(part, files, marks) }
+                return try local.writing.withLock { _ in
+                    if destination.home != nil { local.noteDeletions(inHome: marks) }
+                    guard let files = part.files else { return false }
+                    try destination.followed?.settle(part, reader)
+                    return try write(part, files, marks)
+                }
             }
-            guard isWhole, hasEnded, purpose != .liveSync, let digest = part.resultDigest else {
+            guard isWhole, hasEnded, !purpose.isRound, let digest = part.resultDigest else {
                 return
             }
             fetched.add(digest, chunk: part.share?.number)
@@ -212,10 +282,10 @@ package final class Download: @unchecked Sendable {
             unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
         }
         let selection = try selection(of: part, manifest, source)
-        if selection.omitsGit, purpose != .liveSync { local.noteOmittedGit() }
+        if selection.omitsGit, !purpose.isRound { local.noteOmittedGit(isInput: purpose.isInputs) }
         let untouchedCount = local.untouchedCount
         if selection.entryCount > 0 {
-            try unpack(selection, of: part, into: destination, manifest, source, marks)
+            try unpack(selection, of: part, into: try destination(of: part), manifest, source, marks)
         }
         let isHomeWhole =
             purpose == .liveSync ? false : try writeHome(of: part, manifest, source, marks)
@@ -258,8 +328,8 @@ package final class Download: @unchecked Sendable {
                 path: (fills ? real : real.parent).path + "/", backups: backups)
             try unpack(selection, of: part, into: target, manifest, source, marks)
         }
-        guard let file = found.stranded else { return true }
-        local.noteStranded(file, copiedTo: home.staysInside ? destination.path : nil)
+        guard let file = found.stranded, purpose != .follow else { return true }
+        local.noteStranded(file, copiedTo: home.staysInside ? try destination(of: part).path : nil)
         return home.staysInside
     }
 
@@ -270,7 +340,7 @@ package final class Download: @unchecked Sendable {
     ) throws {
         var options = options(for: part, selection, into: destination.path, hasEnded: hasEnded)
         if let names = destination.backups {
-            options.keepsAllReplaced = true
+            options.keepsOthers = true
             options.replaced = ReplacedFiles(
                 names, among: self.destination.comparison?.comparison.replaced ?? options.replaced,
                 in: self.destination.path)
@@ -288,10 +358,10 @@ package final class Download: @unchecked Sendable {
             let liveSync = destination.liveSync
             let sizeBytes = try liveSync?.narrow(&options, to: manifest, source, of: task)
             // While live sync runs, the terminal belongs to the task's program.
-            if liveSync == nil || hasEnded {
+            if liveSync == nil && purpose != .follow || hasEnded {
                 bar = ProgressBar("downloading", totalBytes: sizeBytes ?? selection.sizeBytes)
             }
-            (options.force, options.cache) = (purpose == .copy(force: true), destination.cache)
+            (options.force, options.cache) = (purpose.isForced, destination.cache)
             options.progress = { [bar] in bar?.update(doneBytes: $0.sizeBytes) }
             options.conflict = { [local] in
                 if liveSync?.isNews($0) != false { local.conflicts.add($0) }
@@ -303,9 +373,44 @@ package final class Download: @unchecked Sendable {
         {
             options.unchangedSinceNanoseconds = nil
         }
+        if isRenaming, self.destination.followed != nil, destination.backups == nil, !destination.namesCopy {
+            // An earlier round has made the copy.
+            options.takesContent = true
+        }
+        try separateRunFolders(&options, of: part, in: destination, manifest, source)
         copiedCount += 1
+        if purpose == .follow, let followed = self.destination.followed {
+            return try followed.merge(part, manifest, source, into: destination.path, options: options)
+        }
+        if purpose != .run || self.destination.followed != nil {
+            // If this fails, the merge meets the same cause and reports it.
+            try? FileAppender.extend(manifest, from: source, in: destination.path, options: options)
+        }
         try DamagedFiles.merge(
             manifest.tree.digest, from: source, into: destination.path, options: options)
+    }
+
+    /// Keeps a member's run folders whole, beside those that another member has made.
+    private func separateRunFolders(
+        _ options: inout MergeOptions, of part: ResultPart, in destination: Destination,
+        _ manifest: TreeManifest, _ source: BlobDownloader
+    ) throws {
+        guard !destination.isApart, !purpose.isInputs,
+            let member = members(of: part)?.prefix(while: \.isNumber)
+        else { return }
+        let sweep = task.array?.retryOf?.first ?? task.member?.array ?? task.id
+        let taken = try runFolders.taken(
+            in: manifest, source, below: options.subpath, by: "\(member)",
+            of: "\(sweep) \(LocalPath(destination.path).destination)", local.origins
+        ).filter { !options.isExcluded($0) }
+        guard !taken.isEmpty else { return }
+        if part.share == nil { options.conflictSuffix += "-\(member)" }
+        if taken.contains(options.subpath) {
+            guard !options.takesContent, !destination.namesCopy else { return }
+            options.name = (options.name ?? options.subpath.name) + options.conflictSuffix.utf8
+        }
+        (options.separateFolders, options.cache) = (taken.filter { $0 != options.subpath }, nil)
+        for path in taken { local.noteSeparated(HomeTargets.shown(path) + options.conflictSuffix) }
     }
 
     private func options(
@@ -316,7 +421,9 @@ package final class Download: @unchecked Sendable {
         var options = local.options(for: selection, into: path, hasEnded: hasEnded)
         options.conflictSuffix +=
             part.share.map { "-\($0.indices.prefix(while: \.isNumber))" } ?? ""
-        options.isCanceled = { [reader] in reader.interruption.signal != nil }
+        options.isCanceled = { [reader, followed = destination.followed] in
+            reader.interruption.signal != nil || followed?.isHalted.load(ordering: .relaxed) == true
+        }
         return options
     }
 
@@ -342,7 +449,7 @@ package final class Download: @unchecked Sendable {
         // is in the future, one part could overwrite another's file.
         let start = startNanoseconds
         options.unchangedSinceNanoseconds =
-            purpose == .copy(force: true)
+            purpose.isForced
             ? start : options.unchangedSinceNanoseconds.map { min($0, start) }
         let replaced = try reader.replacedFiles(of: part, manifest)
         options.isExcluded = { [local, isExcluded = options.isExcluded] path in
@@ -350,10 +457,13 @@ package final class Download: @unchecked Sendable {
             if replaced.contains(path) { local.retried.add(path) }
             return replaced.contains(path)
         }
+        let values = UInt32(indices).flatMap { task.ranks == nil ? grid?.text(of: $0) : nil }
+        let isShared = task.ranks == nil && !self.destination.isApart
         options.conflict = { [local] in
             local.conflicts.add(
                 $0, change: "another \(noun) wrote too, or which has changed here",
-                version: "the version of \(part.label)")
+                version: "the version of \(part.label)" + (values.map { " (\($0))" } ?? ""),
+                advice: isShared ? ConflictLines.apartAdvice : nil)
         }
         if let unstored = part.unstored, unstored.error == nil {
             local.partialParts.append(part.label)

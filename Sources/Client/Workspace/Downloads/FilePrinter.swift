@@ -44,7 +44,7 @@ struct FilePrinter {
                 guard kept.count == 1, !isMade || made == nil else {
                     let choice =
                         isArray
-                        ? "chunks have one; name a member, as in ID_17:PATH"
+                        ? "chunks have one; name a member, as in ID_17:PATH, use 'client compare --read' or --apart"
                         : "ranks have one; name one with --rank"
                     throw ClientFailure(
                         "cp: '-' takes one file, but several \(choice), or copy them to a folder")

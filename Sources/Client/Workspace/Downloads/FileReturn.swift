@@ -22,7 +22,14 @@ package struct FileReturn: Sendable {
 
     /// The `client cp` command that does this download later.
     package func command(for task: String) -> String {
-        Self.command(for: task, to: destination.path)
+        destination.isApart
+            ? "client cp --apart \(Shell.quoted(destination.path)) \(task):"
+            : Self.command(for: task, to: destination.path)
+    }
+
+    /// Prepares `--follow`; the download of the results then continues its rounds.
+    package mutating func follower(of task: TaskView) -> Follower {
+        Follower("", patterns: patterns, of: task, takesEnded: false, into: &destination, api)
     }
 
     /// Starts the download of a task or an array.

@@ -12,6 +12,7 @@ package final class LocalComparison: @unchecked Sendable {
     private let deletes: Bool
     private let knowsUpload: Bool
     private var latestMarks: TreeView?
+    private let noteMerged: () -> Void
 
     /// How many paths a line names.
     private static let shownMax = 10
@@ -23,6 +24,7 @@ package final class LocalComparison: @unchecked Sendable {
     ) {
         let origins = records?.origins(for: task) ?? FileOrigins()
         (self.deletes, knowsUpload) = (deletes, origins.knowsUpload)
+        noteMerged = { origins.claim(Steps.mergeFact(of: task, in: LocalPath(folder).destination)) }
         comparison = FolderComparison(
             of: folder, origins, downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
             isWhole: isWhole, deletes: deletes, since: MergeOptions.submissionTime(of: task) ?? .min
@@ -48,6 +50,7 @@ package final class LocalComparison: @unchecked Sendable {
     /// Deletes and reports, once all files have come back.
     package func finish() throws {
         let findings = try comparison.finish()
+        noteMerged()
         for line in lines(about: findings) { Output.notice(line) }
     }
 

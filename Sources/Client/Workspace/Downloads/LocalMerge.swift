@@ -2,6 +2,7 @@ import ControlAPI
 import Console
 import FileTrees
 import Model
+import Synchronization
 
 /// The state that one download's merges share: local file origins, and pending notices.
 final class LocalMerge {
@@ -26,12 +27,14 @@ final class LocalMerge {
     /// The ranks or members whose partial files were taken.
     var partialParts: [String] = []
     let unsynced = UnsyncedWrites()
+    let origins: FileOrigins
+    /// Held while files are written, and while a round of `--follow` could use this state.
+    let writing = Mutex(())
     /// How many local-only folders were left unchanged, skipping the task's files in them.
     private(set) var untouchedCount = 0
 
     private let task: String
     private let author: String
-    private let origins: FileOrigins
     private let replacedFiles = ReplacedFiles()
     private let links = NamedLinks()
     private var edit: FileOrigins.Edit?
@@ -45,7 +48,10 @@ final class LocalMerge {
     private var untouched: [TreePath: String] = [:]
     private var isBackdated = false
     private var partial: String?
-    private var omitsGit = false
+    /// The command that copies the `.git` that was skipped.
+    private var gitCommand: String?
+    private var separated: Set<String> = []
+    private var untoldSeparated = Examples()
     private var hasLeftOut = false
     private var stranded: String?
     private var deletedInHome: Set<TreePath> = []
@@ -81,7 +87,14 @@ final class LocalMerge {
         return options
     }
 
-    func noteOmittedGit() { omitsGit = true }
+    func noteOmittedGit(isInput: Bool) {
+        gitCommand = "client cp \(isInput ? "--inputs " : "")\(task):.git FOLDER"
+    }
+
+    /// Notes a run folder that got a member's suffix, since another member has made it too.
+    func noteSeparated(_ path: String) {
+        if separated.insert(path).inserted { untoldSeparated.add(path) }
+    }
 
     /// Notes that a full copy skipped some files.
     func noteLeftOut() { hasLeftOut = true }
@@ -117,9 +130,8 @@ final class LocalMerge {
             lines.insert(text, at: 0)
             linkAdvice?.isTold = true
         }
-        if omitsGit {
-            lines.append(
-                "client: skipped the task's .git; to copy it, run: client cp \(task):.git FOLDER")
+        if let command = gitCommand.take() {
+            lines.append("client: skipped the task's .git; to copy it, run: \(command)")
         }
         if replaced.count > 0 {
             let versions = replaced.count == 1 ? "version is" : "versions are"
@@ -153,13 +165,13 @@ final class LocalMerge {
         }
         lines += takeLinesOnParts()
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
-        (withdrawn, companions, isBackdated, omitsGit) = (Examples(), Examples(), false, false)
+        (withdrawn, companions, isBackdated) = (Examples(), Examples(), false)
         return conflicts.take() + lines
     }
 
     private func takeLinesOnParts() -> [String] {
         defer { (hasLeftOut, retried, partialParts) = (false, PathTally(), []) }
-        defer { deletedInHome = [] }
+        defer { (deletedInHome, untoldSeparated) = ([], Examples()) }
         let deleted = deletedInHome.sorted().prefix(Examples.countMax).map(HomeTargets.shown)
             .nonEmpty
         let leftOut =
@@ -172,6 +184,9 @@ final class LocalMerge {
                 "kept \($0.listed(of: deletedInHome.count)), which the task deleted; nothing is deleted outside the project"
             },
             stranded.take(),
+            untoldSeparated.text.nonEmpty.map {
+                "several members made the same run folder, so the later ones are \($0); \(ConflictLines.apartAdvice)"
+            },
             retried.text.map { "took the retry's version, and not its failed chunk's, of \($0)" },
             partialParts.nonEmpty.map {
                 "took partial files, which may be half-written, of \($0.abridged)"
@@ -192,7 +207,7 @@ final class LocalMerge {
         nextEditSearch = start + (ContinuousClock.now - start) * 20
     }
 
-    private func add(_ note: MergeNote, canRepeat: Bool) {
+    func add(_ note: MergeNote, canRepeat: Bool) {
         switch note {
         case .replaced(let path, let folder):
             replaced.add(Self.shown(path))

@@ -46,8 +46,9 @@ final class PartReader: @unchecked Sendable {
     /// Fetches the manifests of several parts together; blocks.
     func fetchManifests(of parts: some Collection<ResultPart>) throws {
         let trees = parts.flatMap { [$0.files, $0.marks] }.compactMap { $0 }
-        (prefetch, batch) = (nil, Set(trees))
-        prefetch = try TreePrefetch(trees.map { try $0.tree().digest }, api) { [interruption] in
+        let earlier = prefetch.take()
+        batch = Set(trees)
+        prefetch = try TreePrefetch(trees.map { try $0.tree().digest }, after: earlier, api) { [interruption] in
             interruption.signal != nil
         }
     }

@@ -14,7 +14,14 @@ package struct TaskCopy {
     package var from: String?
     /// The only attempt, and the only rank, to copy from.
     package var attempt, rank: Int?
-    private let name, path, destination: String
+    /// Whether the files come while the task runs, and whether those that were sent come instead.
+    package var (follows, isInputs) = (false, false)
+    /// Whether each member of an array, or else the task, gets its own folder in the destination.
+    package var isApart = false
+    /// Whether other tasks are copied to the same destination.
+    package var isOneOfSeveral = false
+    private let path: String
+    private var name, destination: String
     private let api: BlobAPI
 
     /// Creates a copy; an empty `path` means all outputs, and destination `-` standard output.
@@ -81,20 +88,38 @@ package struct TaskCopy {
                     + "own files; ask the owner or an administrator")
         }
         try task.check(rank: rank)
-        if from == nil, attempt == nil, let number = task.results?.completeAttempt {
-            Output.notice(
-                "task \(task.id) ended as \(task.state), but attempt \(number) had completed; "
-                    + "copying the files of that attempt")
-            var complete = self
-            complete.attempt = number
-            return try await complete.run()
+        if isApart, task.array == nil && task.member == nil || isOneOfSeveral || isInputs {
+            var own = self
+            own.name = task.id
+            own.destination = try MemberFolders.path(of: task, in: destination)
+            (own.isApart, own.isOneOfSeveral) = (task.array != nil && !isInputs, false)
+            return try await own.run()
         }
         if destination != "-" {
             let name = path.hasSuffix("/.") ? nil : LocalPath(path).names.last
             NamedLinks.add(on: "\(destination)/\(name ?? "")")
         }
+        var place = Download.Destination(path: destination, isApart: isApart, home: homeTargets(of: task))
+        guard follows, !task.isTerminal, task.spec?.files != nil else { return try await copy(task, to: place) }
+        try await Follower.check(api)
+        try await Follower(path, of: task, takesEnded: true, into: &place, api).followUntilSignal()
+        var waiter = TaskWaiter(of: [task], api.connection)
+        let ended = try await api.connection.task(try await waiter.end(of: task.id).id)
+        if ended.state != .complete { Output.notice("task \(task.id) has ended as \(ended.state)") }
+        try await copy(ended, to: place)
+    }
+
+    private func copy(_ task: TaskView, to place: Download.Destination) async throws {
+        if from == nil, attempt == nil, !isInputs, let number = task.results?.completeAttempt {
+            Output.notice(
+                "task \(task.id) ended as \(task.state), but attempt \(number) had completed; "
+                    + "copying the files of that attempt")
+            var complete = self
+            complete.attempt = number
+            return try await complete.copy(task, to: place)
+        }
         var notices: [String] = []
-        if from == nil, attempt == nil, destination != "-",
+        if from == nil, attempt == nil, destination != "-", !isInputs,
             try task.checkpoint(holding: path) == nil
         {
             let start = DownloadGlobs.literalStart(of: try TreePath(path))
@@ -102,14 +127,19 @@ package struct TaskCopy {
         }
         // Print these even on failure: the path may exist only in an earlier attempt.
         defer { for notice in notices { Output.error(notice) } }
-        let choice = TaskResults.Choice(path: path, checkpoint: from, attempt: attempt, rank: rank)
+        let choice = TaskResults.Choice(path: path, checkpoint: from, attempt: attempt, rank: rank, isInputs: isInputs)
         let results = try await TaskResults(of: task, choice, api)
         do {
-            guard destination == "-" else { return try await copy(results) }
+            guard destination == "-" else { return try await copy(results, to: place) }
             try await FilePrinter(
                 path: path, tops: task.spec?.localPaths ?? [], reader: PartReader(api)
             ).print(from: results)
         } catch let error as ServerError where error.code == .notFound {
+            guard !isInputs else {
+                throw ClientFailure(
+                    "no reachable node has the files that were sent with task \(task.id); nodes remove "
+                        + "them first when they need room")
+            }
             guard let cause = task.results?.absence, attempt == nil else { throw error }
             throw ClientFailure("task \(task.id) no longer has those files: \(cause)")
         }
@@ -118,20 +148,23 @@ package struct TaskCopy {
     /// Files go to the home only with all results, and only if those go to the task's own project.
     private func homeTargets(of task: TaskView) -> HomeTargets? {
         guard path.isEmpty, task.spec?.homePaths != nil else { return nil }
-        guard LocalPath(destination).resolved == task.spec?.resultFolder else {
+        guard !isApart, !isInputs, LocalPath(destination).resolved == task.spec?.resultFolder else {
             return HomeTargets(paths: [], staysInside: true)
         }
         return HomeTargets(paths: HomeRecords()?.paths(of: task) ?? [])
     }
 
-    private func copy(_ results: TaskResults) async throws {
-        let task = results.task
-        let isWhole = path.isEmpty && from == nil && attempt == nil && rank == nil
+    private func copy(_ results: TaskResults, to place: Download.Destination) async throws {
+        var (task, place) = (results.task, place)
+        let isWhole = path.isEmpty && from == nil && attempt == nil && rank == nil && !isApart && !isInputs
         let comparison = isWhole ? LocalComparison(copying: task, to: destination) : nil
+        place.comparison = comparison
+        if isInputs { task.array = nil }
+        if isApart, task.spec?.array?.chunk ?? 1 > 1 {
+            Output.notice("the members of a chunk share their files, so each chunk gets one folder")
+        }
         let download = Download(
-            .init(path), of: task, for: .copy(force: force),
-            into: .init(path: destination, comparison: comparison, home: homeTargets(of: task)), api
-        )
+            .init(path), of: task, for: isInputs ? .inputs(force: force) : .copy(force: force), into: place, api)
         download.reader.interruption.begin()
         let bar = LiveLine()
         if let total = results.retry?.chunks.count ?? task.array?.chunks {

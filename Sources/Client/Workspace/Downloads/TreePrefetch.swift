@@ -16,14 +16,23 @@ final class TreePrefetch: @unchecked Sendable {
     private static let sizeBytesMax = 16 << 20
 
     /// Fetches the manifests; an unavailable one fails only when its tree is read.
-    init(_ trees: [BlobDigest], _ api: BlobAPI, isCanceled: @escaping () -> Bool) throws {
+    ///
+    /// Pages that `earlier` has are not fetched again.
+    init(
+        _ trees: [BlobDigest], after earlier: TreePrefetch? = nil, _ api: BlobAPI,
+        isCanceled: @escaping () -> Bool
+    ) throws {
         data = BlobFeed(api, isCanceled: isCanceled)
         let feed = BlobFeed(api, isCanceled: isCanceled)
         try keep(trees.map { TreeBlob($0, of: $0) }, from: feed)
         let pages = trees.flatMap { tree in
             manifest(of: tree)?.pages.map { TreeBlob($0, of: tree) } ?? []
         }
-        try keep(pages, from: feed)
+        for page in pages where manifests[page.digest] == nil {
+            manifests[page.digest] = earlier?.manifests[page.digest]
+            sizeBytes += manifests[page.digest]?.count ?? 0
+        }
+        try keep(pages.filter { manifests[$0.digest] == nil }, from: feed)
     }
 
     /// Whether the root and all pages of a tree are here.

@@ -3,7 +3,7 @@ import ControlAPI
 import Glibc
 import OperatingSystem
 
-/// What the client knows about where common tools keep things in the user's home.
+/// What the client knows about where common tools keep things.
 enum KnownTools {
     /// A folder of downloaded models, whose entries a run sends by name.
     struct ModelStore {
@@ -75,6 +75,16 @@ enum KnownTools {
 
     /// By Python package, the folder in the home where it stages results that its run folder refers to.
     static let stagingFolders = ["wandb": ".local/share/wandb/artifacts/staging"]
+
+    /// The folders in which tools keep one run, and which they name by counting or by the time.
+    ///
+    /// Each is a pattern for the end of the folder's path, and a file that must be in it, if any.
+    static let runFolders: [(pattern: String, marker: String?)] = [
+        (#"version_\d+"#, nil),  // Lightning
+        (#"(outputs|multirun)/\d{4}-\d\d-\d\d/\d\d-\d\d-\d\d"#, nil),  // Hydra
+        (#"runs/[a-z]+/(train|val|predict|exp)-?\d*"#, nil),  // YOLO
+        (#"\d+"#, "run.json"),  // Sacred
+    ]
 
     /// The launcher behind a program, which may be a link to it or a copy of it.
     static func launcher(behind program: String) -> Launcher? {

@@ -30,6 +30,13 @@ package struct ResultPart: Sendable {
     var notice: String?
     /// Why no node has the tree any more, if the cluster knows.
     var absence: String?
+    /// The number of the attempt that wrote the files, if that is known.
+    var attempt: Int?
+    /// Whether the writer ran to its exit, so that a part without files means that it left none.
+    var hasExited = false
+
+    /// The rank, or the chunk's first index, which a retry of that member has too; 0 for a task.
+    var writerKey: Int { share.flatMap { Int($0.indices.prefix(while: \.isNumber)) } ?? 0 }
 
     /// Such as `rank 2`, `member 7` or `members 1-100`.
     var label: String {
@@ -72,6 +79,7 @@ extension ResultPart {
     package init(_ chunk: ChunkView, of array: String) {
         self.init(.chunk(chunk.number, indices: chunk.indices), chunk.outputs)
         absence = chunk.results?.absence
+        (attempt, hasExited) = (chunk.attempt ?? 1, [.complete, .failed].contains(chunk.state))
         if files != nil { unstored = nil }
         loss = unstored?.unstoredText(command: FileReturn.command(for: array))
         if chunk.outputs?.lost == true { (files, loss) = (nil, "no reachable node has them") }
@@ -109,7 +117,12 @@ struct PathOmission: Sendable {
 extension TaskView {
     /// The stored outputs, as one part for the task or one for each rank.
     package var storedParts: [ResultPart] {
-        ranks?.map { ResultPart($0, of: self) } ?? [ResultPart(.task, outputs)]
+        var parts = ranks?.map { ResultPart($0, of: self) } ?? [ResultPart(.task, outputs)]
+        for index in parts.indices {
+            parts[index].attempt = attempt
+            parts[index].hasExited = [.complete, .failed].contains(state)
+        }
+        return parts
     }
 }
 

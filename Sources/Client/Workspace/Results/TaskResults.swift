@@ -13,6 +13,8 @@ struct TaskResults {
         var path = ""
         var checkpoint: String?
         var attempt, rank: Int?
+        /// Whether the files that were sent are wanted instead of the results.
+        var isInputs = false
         /// The `--download` patterns; set only for an attached run, which takes no snapshots.
         var runPatterns: [String]?
     }
@@ -34,7 +36,10 @@ struct TaskResults {
     init(of task: TaskView, _ choice: Choice, _ api: BlobAPI) async throws {
         (self.task, self.choice, self.api) = (task, choice, api)
         snapshots = FolderSnapshots(of: task.id, path: choice.path, api.connection)
-        if let name = choice.checkpoint {
+        if choice.isInputs {
+            let files = try await api.connection.inputs(of: task.id)
+            parts = [ResultPart(writer: .task, files: files, isExcerpt: true)]
+        } else if let name = choice.checkpoint {
             take(try task.checkpoint(named: name, api.connection))
         } else if choice.runPatterns == nil, task.spec?.files == nil, task.outputs?.files == nil {
             throw ClientFailure(
@@ -53,7 +58,7 @@ struct TaskResults {
 
     /// Passes all parts to `handle`; an array's come in batches of ended chunks.
     func forEachBatch(_ handle: ([ResultPart]) async throws -> Void) async throws {
-        guard task.array != nil else { return try await handle(parts) }
+        guard task.array != nil, !choice.isInputs else { return try await handle(parts) }
         let replacements = try retry?.replacements() ?? [:]
         var notices = FileNotices()
         func take(_ chunks: [ChunkView]) async throws {
@@ -75,6 +80,7 @@ struct TaskResults {
     var absence: ClientFailure {
         let path = choice.path
         func noun(_ all: String) -> String { path.isEmpty ? all : "file \(path)" }
+        if choice.isInputs { return ClientFailure("task \(task.id) was sent no \(noun("files"))") }
         if let attempt = choice.attempt {
             let all = task.checkpointFolders.isEmpty ? "files" : "files outside the checkpoint"
             return ClientFailure("attempt \(attempt) of task \(task.id) has left no \(noun(all))")
@@ -91,7 +97,9 @@ struct TaskResults {
             task.spec?.files?.download.map {
                 "the files that match --download \($0.map(Shell.quoted).joined(separator: ", "))"
             } ?? "the files that it created or changed in /work"
-        return ClientFailure("\(subject); it keeps only \(kept)")
+        let isSent = !path.isEmpty && task.spec?.files?.inputs != nil
+        return ClientFailure(
+            "\(subject); it keeps only \(kept)" + (isSent ? "; for a file that was sent, add --inputs" : ""))
     }
 
     private mutating func take(_ checkpoint: CheckpointView) {

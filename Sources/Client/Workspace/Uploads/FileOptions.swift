@@ -12,6 +12,11 @@ package struct FileOptions {
     /// The values of `--upload`, `--download` and `--with`.
     package var (upload, download, with) = ([String](), [String](), [String]())
 
+    /// The flag `--follow`.
+    package var follows = false
+    /// The value of `--apart`.
+    package var apart: String?
+
     /// The project that `--here` sends; if `nil`, it sends the current folder.
     package var project: Project?
 
@@ -42,6 +47,7 @@ package struct FileOptions {
             throw ClientFailure(
                 run: "--clear-cache: only a project has a cache on the nodes; see 'client init'")
         }
+        try checkReturn(of: spec)
         guard here || spec.delete != true else {
             throw ClientFailure(run: "--delete applies to the folder that --here sends; add --here")
         }
@@ -56,6 +62,22 @@ package struct FileOptions {
             throw ClientFailure(run: "--download: \(error)")
         }
         return view
+    }
+
+    private func checkReturn(of spec: SpecView) throws {
+        if !returnsFiles, follows || apart != nil {
+            throw ClientFailure(
+                run: "\(follows ? "--follow" : "--apart"): no files come back outside a project; add --here or --download")
+        }
+        guard let apart else { return }
+        let causes: KeyValuePairs = [
+            "needs a folder's name": apart.isEmpty,
+            "needs an array; add --grid NAME=VALUES or --array INDICES": spec.array == nil,
+            "cannot be combined with --chunk, since the members of a chunk share their files":
+                spec.array?.chunk ?? 1 > 1,
+            "cannot be combined with --delete, since it leaves your own files alone": spec.delete == true,
+        ]
+        if let (cause, _) = causes.first(where: \.value) { throw ClientFailure(run: "--apart \(cause)") }
     }
 
     /// A pattern without a leading `/work/`.

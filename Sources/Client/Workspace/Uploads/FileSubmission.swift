@@ -2,7 +2,9 @@ package import APIClient
 import Console
 package import ControlAPI
 import FileTrees
+import Foundation
 import Model
+import OperatingSystem
 
 /// A submission together with the upload that comes before it.
 ///
@@ -42,12 +44,21 @@ package struct FileSubmission {
 
     /// What is done with the task's files when it has ended.
     package var fileReturn: FileReturn {
-        FileReturn(
+        var destination = Download.Destination(path: files.apart ?? files.top, isApart: files.apart != nil)
+        if !destination.isApart {
+            (destination.cache, destination.comparison) = (plan.mirrorsFolder ? cache : nil, comparison)
+        }
+        if plain.spec.atHome == true {
+            destination.home =
+                destination.isApart ? HomeTargets(paths: [], staysInside: true) : HomeTargets(paths: plan.homePaths)
+        }
+        return FileReturn(
             api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
-            destination: .init(
-                path: files.top, cache: plan.mirrorsFolder ? cache : nil, comparison: comparison,
-                home: plain.spec.atHome == true ? HomeTargets(paths: plan.homePaths) : nil))
+            destination: destination)
     }
+
+    /// Whether files come back while the task runs, open ones too.
+    package var follows: Bool { files.follows }
 
     private var comparison: LocalComparison? {
         guard files.returnsFiles, let id = plain.id else { return nil }
@@ -60,7 +71,7 @@ package struct FileSubmission {
 
     /// The live sync that downloads files while the task runs; `nil` unless it was enabled.
     package func liveSync(of task: TaskView) -> LiveSync? {
-        guard request.spec.desk == true else { return nil }
+        guard request.spec.desk == true, !follows else { return nil }
         let files = LiveSyncFiles(
             of: task.id, in: files.top, inputs: request.spec.files?.inputs,
             patterns: plain.spec.files?.download ?? [],
@@ -76,6 +87,8 @@ package struct FileSubmission {
                 "cannot write to ~/.local/state/magpie, so a later 'client cp' will not bring files to your home"
             )
         }
+        let top = files.here ? LocalPath(files.top).resolved : nil
+        async let checkout = onThread { top.flatMap(Self.checkout) }
         repeat {
             (uploadNode, omission) = (try await api.connection.open().name, nil)
             do {
@@ -83,6 +96,13 @@ package struct FileSubmission {
                 try await uploadEntries()
             } catch _ where hasLeftUploads && !Task.isCancelled {}
         } while hasLeftUploads
+        guard let checkout = try await checkout else { return }
+        (request.spec.localCommit, request.spec.localChanges) = (checkout.commit, checkout.hasChanges ? true : nil)
+    }
+
+    private static func checkout(of folder: String) -> GitCheckout? {
+        guard LocalPath(folder).ancestry.contains(where: { Files.exists("\($0)/.git") }) else { return nil }
+        return GitCheckout(of: folder, environment: ProcessInfo.processInfo.environment)
     }
 
     /// Whether the connection has failed over to another node, which may lack the uploads.

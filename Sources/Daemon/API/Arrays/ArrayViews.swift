@@ -40,7 +40,7 @@ extension AttemptOutputs {
     var notices: [String] {
         let overwrite = overwritten.map {
             "members of one chunk wrote the same file, and only the last version is kept: \($0); "
-                + "give each member's files their own names, or use --chunk 1"
+                + "give each member's files their own names, or use --chunk 1 and --apart DIR"
         }
         return [inputNotice, overwrite].compactMap { $0 }
     }

@@ -150,18 +150,34 @@ struct FileController: Sendable {
             throw InvalidInput("path: \(error)")
         }
         let tree: FileTree
-        if let kept = try await KeptAttempt(context, number: body.attempt, finder, driver) {
+        if body.inputs == true {
+            tree = try await inputs(of: context)
+        } else if body.follow != true, let kept = try await KeptAttempt(context, number: body.attempt, finder, driver) {
             tree = try await trees.borrow(
                 kept.container, from: kept.node, path: path?.description, audit: context.audit)
         } else {
             let id = try await finder.container(of: context, for: .snapshot)
-            let snapshot = NodeRequest.snapshot(id, path: path?.description)
+            let scope = SnapshotScope(path: path, isFollowed: body.follow == true)
+            if scope.isFollowed, let refusal = try await driver.read({ $0.refusal(of: .release6) }) {
+                throw refusal
+            }
+            let snapshot = NodeRequest.snapshot(id, path: scope.text)
             guard case .snapshot(let taken) = try await driver.ask(snapshot, audit: context.audit)
             else { throw Refusal(.unavailable, "the snapshot request got no response; try again") }
             tree = taken
         }
         access.grant(.tree, tree.digest, to: context.caller)
         return try .json(TreeView(tree))
+    }
+
+    /// The files that were sent with a task, or with a member's array.
+    private func inputs(of context: APIContext) async throws -> FileTree {
+        let id = try await finder.resolve(MemberID(context.id)?.array ?? context.id)
+        _ = try await finder.subject(of: context)
+        guard let tree = try await driver.read({ $0.spec(of: id)?.files?.inputs }) else {
+            throw Refusal(.conflict, "no files were sent with task \(id)")
+        }
+        return tree
     }
 
     /// Runs `body` on the blob store, converting errors to `Refusal`.

@@ -82,6 +82,7 @@ struct SubmissionController: Sendable {
         var retry = try TaskRetry(
             of: task, incomplete: incomplete, only: member?.index, from: start)
         if start == nil { retry.resume(task, results, isFresh: body.fresh == true) }
+        if let changes = body.changes { try retry.apply(changes) }
         if !context.caller.owns(task.spec.submitter) { retry.dropSocket() }
         return (id, retry)
     }

@@ -1,4 +1,5 @@
 import Cluster
+import ControlAPI
 import Model
 
 /// A new task or array that reruns the incomplete parts of an ended one.
@@ -92,6 +93,19 @@ struct TaskRetry: Sendable {
         }
         spec.checkpoint?.memberStarts = starts.map { .init(index: $0.key, checkpoint: $0.value) }
         notices.append("\(starts.count) of \(members.count) members resume from their checkpoints")
+    }
+
+    /// Sets the options that the user gave, and names the constraints and resources that they displace.
+    mutating func apply(_ changes: RetryChanges) throws(InvalidInput) {
+        let before = SpecView(spec)
+        try changes.apply(to: &spec)
+        let after = SpecView(spec)
+        if changes.view.notBefore != nil { notices.removeAll { $0.contains("the start time") } }
+        for (noun, list) in [("constraint", \SpecView.constraints), ("resource", \.resources)] {
+            for old in before[keyPath: list] ?? [] where after[keyPath: list]?.contains(old) != true {
+                notices.append("dropped the \(noun) \(old); to keep it, give it again")
+            }
+        }
     }
 
     /// Drops `--with-client`, so one user's program cannot act as the user who retries it.

@@ -1,0 +1,58 @@
+package import APIClient
+import Console
+package import ControlAPI
+import Model
+
+/// The options with which a retry gets past the limit that ended a task, or members of an array.
+package struct RetryAdvice {
+    private var memoryBytes: UInt64?
+    private var timeoutSeconds: Double?
+
+    /// How many of an array's failed members are looked at.
+    private static let membersMax = 20
+
+    /// Advises nothing.
+    package init() {}
+
+    /// Finds out why a task failed; advises nothing if that cannot be learned.
+    package init(for task: TaskView, _ connection: Connection) async {
+        guard task.state == .failed else { return }
+        let failed = task.array?.failedIndices.flatMap { try? IndexRanges($0).indices }
+        var ids = failed?.prefix(Self.membersMax).map { "\(task.id)_\($0)" } ?? []
+        if task.array == nil, task.outOfMemory || task.has(.timedOut) { ids = [task.id] }
+        for id in ids {
+            guard let whole = try? await connection.task(id) else { return }
+            note(whole)
+        }
+    }
+
+    /// The command that retries a task.
+    package func command(for task: TaskView) -> String {
+        let memory = memoryBytes.map { " --memory \(Quantities.text(bytes: $0))" }
+        let timeout = timeoutSeconds.map { " --timeout \(Self.text(seconds: $0))" }
+        return "client retry\(memory ?? "")\(timeout ?? "") \(task.id)"
+    }
+
+    /// The hint for a task that is no array; `nil` unless a limit has ended it.
+    package func line(for task: TaskView) -> String? {
+        let more = [memoryBytes.map { _ in "memory" }, timeoutSeconds.map { _ in "time" }].compactMap { $0 }
+        return more.nonEmpty.map { "to run it again with more \($0.joined(separator: " and ")): \(command(for: task))" }
+    }
+
+    private mutating func note(_ task: TaskView) {
+        guard let spec = task.spec, spec.stdin != true else { return }
+        if task.has(.timedOut), let seconds = spec.timeoutSeconds { timeoutSeconds = 2 * seconds }
+        guard task.outOfMemory else { return }
+        if spec.unnamedLimits?.contains("memory") != true, !task.has(.nodeOutOfMemory) {
+            memoryBytes = spec.memory.map { 2 * min($0, .max / 2) }
+        } else if let peak = task.usage?.memoryPeak, peak > spec.memory ?? 0 {
+            // Without a limit it needs a reservation: the next power of two above what it had reached.
+            memoryBytes = max(memoryBytes ?? 0, 1 << (UInt64.bitWidth - (peak + peak / 4).leadingZeroBitCount))
+        }
+    }
+
+    private static func text(seconds: Double) -> String {
+        let whole = Int(seconds.rounded(.up))
+        return whole % 3_600 == 0 ? "\(whole / 3_600)h" : whole % 60 == 0 ? "\(whole / 60)m" : "\(whole)s"
+    }
+}

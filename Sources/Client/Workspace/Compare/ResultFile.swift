@@ -1,0 +1,138 @@
+import Console
+import ControlAPI
+import Foundation
+import Secrets
+
+/// The numbers in a file of results: JSON, JSON lines, a table, or lines such as `loss: 0.3`.
+///
+/// Of several records, the last one counts.
+package struct ResultFile: Equatable, Sendable {
+    /// A named number; `text` is as the file has it if that is no plain number, such as `93%`.
+    package struct Field: Equatable, Sendable {
+        /// The key or the column's heading; nested keys are joined by dots.
+        package let name: String
+        /// The value.
+        package let text: String
+    }
+
+    /// The fields, in the order of a table's columns, or of the sorted keys.
+    package let fields: [Field]
+
+    /// The largest file that is read.
+    static let sizeBytesMax = 64 << 20
+    /// The most fields of one file.
+    static let fieldCountMax = 1_000
+
+    /// Reads a file; `name` names a lone number, and `isGrowing` says that its last line may be half-written.
+    ///
+    /// - Throws: `InvalidInput`, whose text follows the file's name.
+    init(_ bytes: [UInt8], name: String, isGrowing: Bool = false) throws(InvalidInput) {
+        var reader = TextLineReader()
+        guard let whole = try? reader.lines(in: bytes, isLast: false),
+            let rest = try? reader.lines(in: [], isLast: true)
+        else { throw InvalidInput("is not text") }
+        var lines = (whole + rest).map(Self.text)
+        let first = lines.lazy.compactMap { $0.first { !$0.isWhitespace } }.first
+        guard let first else { throw InvalidInput("is empty") }
+        if "{[".contains(first) {
+            fields = try Self.record(in: lines, isGrowing: isGrowing).fields(named: nil, or: name)
+        } else {
+            if isGrowing, !rest.isEmpty, lines.count > 1 { lines.removeLast() }
+            fields = try Self.assignments(in: lines) ?? ResultTable(lines, name: name).fields
+        }
+        guard !fields.isEmpty else { throw InvalidInput("has no numbers") }
+        guard fields.count <= Self.fieldCountMax else {
+            throw InvalidInput("has more than \(Self.fieldCountMax) numbers")
+        }
+    }
+
+    /// A cell's number as programs write it; text without letters, such as `93%`, stays as it is.
+    ///
+    /// Only where semicolons separate the cells is `1,234` surely a decimal fraction.
+    static func number(in cell: String, hasDecimalComma: Bool = false) -> String? {
+        let text = cell.trimmingCharacters(in: .whitespaces).replacing("\u{2212}", with: "-")
+        if value(of: text) != nil { return text }
+        let dotted = text.replacing(",", with: ".")
+        let sides = text.drop { "+-".contains($0) }.split(separator: ",")
+        let mayBeGrouped = sides.count == 2 && sides[0].count <= 3 && sides[0].first != "0" && sides[1].count == 3
+        if value(of: dotted) != nil, hasDecimalComma || !mayBeGrouped { return dotted }
+        return text.contains(where: \.isNumber) && !text.contains(where: \.isLetter) ? text : nil
+    }
+
+    /// The value of a plain number; `nan` and `inf` count, and hexadecimal ones do not.
+    package static func value(of text: String) -> Double? {
+        text.utf8.contains { "xX(".utf8.contains($0) } ? nil : Double(text)
+    }
+
+    private static func text(of line: [UInt8]) -> String {
+        String(validating: line, as: UTF8.self) ?? String(bytes: line, encoding: .windowsCP1252)
+            ?? String(decoding: line, as: UTF8.self)
+    }
+
+    /// The whole text as JSON, or else the last of its JSON lines.
+    private static func record(in lines: [String], isGrowing: Bool) throws(InvalidInput) -> JSONValue {
+        if let whole = JSONValue(lines.joined(separator: "\n")) { return whole }
+        let records = lines.filter { !$0.allSatisfy(\.isWhitespace) }
+        guard records.first.flatMap(JSONValue.init) != nil,
+            let last = records.suffix(isGrowing ? 2 : 1).reversed().lazy.compactMap(JSONValue.init).first
+        else { throw InvalidInput("is not valid JSON") }
+        return last
+    }
+
+    /// Reads lines such as `loss: 0.3` or `loss=0.3`; `nil` if any line has another form.
+    private static func assignments(in lines: [String]) -> [Field]? {
+        var (names, texts) = ([String](), [String: String]())
+        for line in lines where !line.allSatisfy(\.isWhitespace) && line.first != "#" {
+            guard let cut = line.firstIndex(where: ":=".contains), line.first?.isLetter == true,
+                !line[..<cut].contains(where: ",;\t".contains), !line.hasPrefix("sep=")
+            else { return nil }
+            let name = line[..<cut].trimmingCharacters(in: .whitespaces)
+            guard let text = number(in: String(line[cut...].dropFirst())) else { continue }
+            if texts.updateValue(text, forKey: name) == nil { names.append(name) }
+        }
+        return names.map { Field(name: $0, text: texts[$0] ?? "") }
+    }
+}
+
+/// The numbers in a JSON value.
+private indirect enum JSONValue: Decodable {
+    case number(String)
+    case object([String: JSONValue])
+    /// The last element of a list.
+    case last(JSONValue)
+    case other
+
+    /// JSON5 has the `NaN` and `Infinity` that Python writes, and the comments and commas that people do.
+    init?(_ text: String) {
+        let decoder = JSONDecoder()
+        decoder.allowsJSON5 = true
+        guard let value = try? decoder.decode(Self.self, from: Data(text.utf8)) else { return nil }
+        self = value
+    }
+
+    init(from decoder: any Decoder) throws {
+        let value = try decoder.singleValueContainer()
+        if let number = try? value.decode(Double.self) {
+            let whole = number.isFinite ? try? value.decode(Int64.self) : nil
+            self = .number(whole.flatMap { Double($0) == number ? "\($0)" : nil } ?? "\(number)")
+        } else if let text = try? value.decode(String.self) {
+            self = ResultFile.number(in: text).map(Self.number) ?? .other
+        } else if let object = try? value.decode([String: JSONValue].self) {
+            self = .object(object)
+        } else {
+            self = (try? value.decode([JSONValue].self))?.last.map(Self.last) ?? .other
+        }
+    }
+
+    func fields(named name: String?, or lone: String) -> [ResultFile.Field] {
+        switch self {
+        case .number(let text): [ResultFile.Field(name: name ?? lone, text: text)]
+        case .last(let element): element.fields(named: name, or: lone)
+        case .other: []
+        case .object(let members):
+            members.sorted { $0.key < $1.key }.flatMap { key, value in
+                value.fields(named: name.map { "\($0).\(key)" } ?? key, or: lone)
+            }
+        }
+    }
+}

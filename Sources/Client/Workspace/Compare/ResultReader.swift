@@ -1,0 +1,149 @@
+package import APIClient
+import Console
+package import ControlAPI
+import FileTrees
+import Model
+
+/// Reads named files of a task, or of all members of an array, and fetches nothing else.
+package struct ResultReader: Sendable {
+    /// One file of one row: its numbers, or a text that follows its name, such as `is empty`.
+    package typealias Reading = Result<ResultFile, InvalidInput>
+
+    /// A file that a row wants from a part.
+    private struct Request: Sendable {
+        let row: Int
+        let file: Int
+        let path: String
+    }
+
+    private let paths: [String]
+    private let task: TaskView
+    private let rows: [RowView]
+    private let reader: PartReader
+    private let positions: [UInt32: Int]
+    private let names: [String]
+
+    /// Each path is a file or a glob in `/work`, in which `{NAME}` and `{}` stand for a member's values.
+    package init(_ paths: [String], of task: TaskView, rows: [RowView], _ api: BlobAPI) {
+        (self.paths, self.task, self.rows, reader) = (paths, task, rows, PartReader(api))
+        positions = Dictionary(rows.enumerated().map { ($1.index ?? 0, $0) }) { $1 }
+        names = (try? task.spec?.checkedGrid())?.names ?? []
+    }
+
+    /// The readings by row, and then by path.
+    package func read() async throws -> [[Reading]] {
+        var readings = rows.map { row in
+            let hasEnded = RunState.finished.contains(row.state)
+            return paths.map { _ in Reading.failure(InvalidInput(hasEnded ? "is missing" : "is not written yet")) }
+        }
+        func take(_ parts: [ResultPart], isGrowing: Bool) async throws {
+            let found = try await reader.blocking { try read(parts, isGrowing: isGrowing) }
+            for (request, reading) in found { readings[request.row][request.file] = reading }
+        }
+        guard task.spec?.files != nil, !paths.isEmpty else { return readings }
+        let (start, api) = (try commonStart(), reader.api)
+        if rows.contains(where: { $0.state == .running }) {
+            let running = try await RunningWriters(of: task, path: start, api.connection).parts()
+            try await take(running.reversed(), isGrowing: true)
+        }
+        guard task.array == nil else {
+            try await TaskResults(of: task, .init(path: start), api).forEachBatch { try await take($0, isGrowing: false) }
+            return readings
+        }
+        // The task may have ended since it was looked up. Of several ranks, the lowest counts.
+        let now = task.isTerminal ? task : try await api.connection.task(task.id)
+        if now.isTerminal { try await take(now.storedParts.reversed(), isGrowing: false) }
+        return readings
+    }
+
+    /// The deepest file or folder that holds all paths of all members.
+    private func commonStart() throws -> String {
+        let starts = try paths.map { path in
+            let fixed = path.fields(separatedBy: "/").prefix { !$0.contains("{") }
+            return DownloadGlobs.literalStart(of: try TreePath(fixed.joined(separator: "/")))
+        }
+        var common = starts[0]
+        while !starts.allSatisfy(common.contains) { common = common.parent }
+        return common.isRoot ? "" : common.description
+    }
+
+    private func requests(of part: ResultPart) throws -> [Request] {
+        var own = [0]
+        if case .chunk(_, let indices) = part.writer {
+            own = try IndexRanges(indices).indices.compactMap { positions[$0] }
+        }
+        return own.flatMap { row in
+            paths.indices.map { Request(row: row, file: $0, path: filled(paths[$0], rows[row])) }
+        }
+    }
+
+    private func filled(_ path: String, _ row: RowView) -> String {
+        let plain = row.index.map { path.replacing("{}", with: row.entry ?? "\($0)") } ?? path
+        return zip(names, row.values ?? []).reduce(plain) { $0.replacing("{\($1.0)}", with: $1.1) }
+    }
+
+    /// Finds the files first, so that one request fetches them all; blocks.
+    private func read(_ parts: [ResultPart], isGrowing: Bool) throws -> [(Request, Reading)] {
+        try reader.fetchManifests(of: parts)
+        var (readings, due) = ([(Request, Reading)](), [(request: Request, files: TreeView, path: TreePath)]())
+        for part in parts {
+            for request in try requests(of: part) {
+                do {
+                    if let loss = part.loss ?? part.unstored?.unstoredCause, part.files == nil {
+                        throw ClientFailure(loss)
+                    }
+                    guard let files = part.files, let path = try find(request, in: part, files) else { continue }
+                    due.append((request, files, path))
+                } catch {
+                    readings.append((request, try failure(error)))
+                }
+            }
+        }
+        for (request, files, path) in due {
+            do {
+                let (manifest, source) = try reader.open(files)
+                var bytes: [UInt8] = []
+                try manifest.readFile(path, from: source) {
+                    bytes += $0
+                    return true
+                }
+                let name = Self.stem(of: paths[request.file])
+                readings.append((request, .success(try ResultFile(bytes, name: name, isGrowing: isGrowing))))
+            } catch {
+                readings.append((request, try failure(error)))
+            }
+        }
+        return readings
+    }
+
+    /// The one file that the writer itself made at a path, whose blobs are then queued.
+    private func find(_ request: Request, in part: ResultPart, _ files: TreeView) throws -> TreePath? {
+        let (manifest, source) = try reader.open(files)
+        let selection = try FileSelection(
+            .path(request.path), in: manifest, from: source, tops: task.spec?.localPaths ?? [])
+        guard let file = selection.lastFile, file.kind == .file else { return nil }
+        guard selection.fileCount == 1 else { throw InvalidInput("matches several files") }
+        guard try reader.marks(of: part).isMade(file.path) else { return nil }
+        if case .chunk(_, let indices) = part.writer, UInt32(indices) == nil, request.path == paths[request.file] {
+            throw InvalidInput("is shared by all members of a chunk; put {} or {NAME} in its name")
+        }
+        guard file.sizeBytes <= ResultFile.sizeBytesMax else {
+            throw InvalidInput("is larger than \(ResultFile.sizeBytesMax >> 20) MiB")
+        }
+        reader.prefetch?.plan(try manifest.blobs(ofFile: file.path, from: source), of: manifest.tree.digest)
+        return file.path
+    }
+
+    private func failure(_ error: any Error) throws -> Reading {
+        if error is Unreachable { throw error }
+        let isGone = (error as? ServerError)?.code == .notFound
+        let cause = isGone ? "no reachable node has it" : ClientFailure(error).message
+        return .failure(error as? InvalidInput ?? InvalidInput("cannot be read (\(cause))"))
+    }
+
+    /// A short name for a path, such as `final` for `results/final.json`.
+    package static func stem(of path: String) -> String {
+        let stems = path.fields(separatedBy: "/").map { $0.prefix { $0.isLetter || $0.isNumber || "_-".contains($0) } }
+        return String(stems.last { !$0.isEmpty } ?? "value")
+    }
+}

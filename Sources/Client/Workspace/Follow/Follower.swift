@@ -1,0 +1,109 @@
+package import APIClient
+import Console
+package import ControlAPI
+import Glibc
+import Model
+
+/// Brings the files of a running task or array in rounds, until it ends.
+package struct Follower: Sendable {
+    private let task: TaskView
+    private let path: String
+    private let download: Download
+    /// Whether the rounds also take the chunks that have ended, since nothing else does until the end.
+    private let takesEnded: Bool
+    private var connection: Connection { download.reader.api.connection }
+
+    /// The seconds between two rounds, which grow by one for each half minute of following.
+    private static let pauses = 1...10
+    /// How many parts' manifests are fetched together.
+    private static let batchCount = 256
+    private static let signalPause: Duration = .milliseconds(100)
+
+    /// Follows a file, a folder or a glob, or with an empty `path` all outputs; `destination` keeps the state.
+    init(
+        _ path: String, patterns: [String] = [], of task: TaskView, takesEnded: Bool,
+        into destination: inout Download.Destination, _ api: BlobAPI
+    ) {
+        (self.task, self.path, self.takesEnded) = (task, path, takesEnded)
+        destination.followed = FollowedFiles(of: task.id, into: destination)
+        var own = destination
+        (own.comparison, own.cache) = (nil, nil)
+        download = Download(
+            path.isEmpty ? .all(patterns: patterns) : .path(path), of: task, for: .follow, into: own,
+            BlobAPI(api.connection.following([task])))
+    }
+
+    /// Throws if a node is too old for the snapshots that following takes.
+    package static func check(_ api: BlobAPI) async throws {
+        guard let refusal = try await api.homeRefusal() else { return }
+        throw ClientFailure("--follow: \(refusal)")
+    }
+
+    /// Follows until the task ends or this is canceled; returns only when nothing is being written.
+    package func follow() async {
+        let begin = ContinuousClock.now
+        var (merged, isFailing): ([Int: TreeView?], Bool) = ([:], false)
+        var feed = ChunkFeed(of: task.id, connection)
+        while !Task.isCancelled {
+            let age = Int((ContinuousClock.now - begin).components.seconds)
+            let pause = min(Self.pauses.lowerBound + age / 30, Self.pauses.upperBound)
+            do {
+                let view = try await connection.task(task.id, waiting: pause, timeout: .seconds(30 + pause))
+                guard !view.isTerminal else { return }
+                let running = try await RunningWriters(of: view, path: path, connection).parts()
+                try await merge(running.filter { $0.loss == nil }, &merged)
+                if takesEnded, view.array != nil {
+                    try await feed.readEnded { chunks in
+                        let parts = chunks.map { ResultPart($0, of: task.id) }
+                        try await merge(parts.filter { $0.files != nil }, &merged)
+                    }
+                }
+                if let loss = running.compactMap(\.loss).first { throw ClientFailure(loss) }
+                isFailing = false
+            } catch {
+                guard !Task.isCancelled, await !isOver() else { return }
+                let message = ClientFailure(error).message
+                if !isFailing { Output.notice("cannot follow the files just now: \(message); retrying") }
+                isFailing = true
+                try? await Task.sleep(for: .seconds(pause))
+            }
+        }
+    }
+
+    /// Follows until the task ends.
+    ///
+    /// - Throws: `ClientFailure` after Ctrl-C, which leaves the task running.
+    func followUntilSignal() async throws {
+        let interruption = download.reader.interruption
+        interruption.begin()
+        await withTaskGroup(of: Void.self) { group in
+            group.addTask { await follow() }
+            group.addTask {
+                while interruption.signal == nil, (try? await Task.sleep(for: Self.signalPause)) != nil {}
+            }
+            await group.next()
+            group.cancelAll()
+        }
+        guard let signal = interruption.signal else { return }
+        throw ClientFailure("stopped following; the task goes on", code: 128 + signal)
+    }
+
+    /// Whether the task has ended or is no longer kept, which explains a failed round.
+    private func isOver() async -> Bool {
+        do { return try await connection.task(ifKept: task.id)?.isTerminal != false } catch { return false }
+    }
+
+    /// Merges the parts whose trees differ from those in `merged`, by writer.
+    private func merge(_ parts: [ResultPart], _ merged: inout [Int: TreeView?]) async throws {
+        var due = parts.filter { merged[$0.writerKey] != .some($0.files) }[...]
+        while let batch = Array(due.prefix(Self.batchCount)).nonEmpty {
+            due.removeFirst(batch.count)
+            try await withTaskCancellationHandler {
+                try await download.mergeRound(batch)
+            } onCancel: {
+                download.reader.interruption.note(SIGINT)
+            }
+            for part in batch { merged[part.writerKey] = .some(part.files) }
+        }
+    }
+}

@@ -1,0 +1,164 @@
+package import APIClient
+import Console
+package import ControlAPI
+import FileTrees
+import Model
+
+/// Lets a project's task start from what its earlier steps wrote, as it would on a shared disk.
+///
+/// A step is an ancestor that the same user submitted from this project.
+package struct Steps {
+    private let project: Project
+    private let api: BlobAPI
+    private let origins = UploadCacheFolder()?.origins(for: "") ?? FileOrigins()
+    private var user: String?
+    /// The tasks that were looked up; `nil` for one that is no longer kept.
+    private var known: [String: TaskView?] = [:]
+    /// What to tell the user.
+    package private(set) var notices: [String] = []
+
+    /// How many ancestors beyond the named parents are looked at.
+    private static let ancestorsMax = 64
+    /// How many named parents are looked at; further ones only order.
+    private static let parentsMax = 1_024
+    /// The most chunks of a step whose files are compared with local edits.
+    private static let comparedChunksMax = 1_000
+
+    /// Looks nothing up yet.
+    package init(in project: Project, _ api: BlobAPI) { (self.project, self.api) = (project, api) }
+
+    /// The ledger's record that all results of a task have come to a folder.
+    static func mergeFact(of task: String, in folder: String) -> String { "merged \(task) \(folder)" }
+
+    /// Adds the uploads from the steps that `given` names, and from their ancestors, oldest first.
+    package mutating func expand(_ given: [DependencyView]) async throws -> [DependencyView] {
+        let named = given.filter { $0.upload != nil || $0.condition == nil }
+        guard !named.isEmpty else { return given }
+        user = try? await api.connection.access().name
+        let explicit = given.filter { $0.upload != nil }
+        var implied = try await ancestry(of: named).filter { wanted in
+            !explicit.contains { $0.task == wanted.task && ($0.upload == "" || $0 == wanted) }
+        }
+        // A merged step comes again after one that is not, whose older files would hide its own.
+        let oldest = (implied + explicit).map(\.task).filter { !isMerged($0) }.min()
+        implied.removeAll { step in oldest.map { step.task < $0 } ?? true }
+        implied = implied.filter { hasFiles($0.task) }
+        var uploads = explicit
+        for step in implied {
+            uploads.insert(step, at: uploads.firstIndex { $0.task > step.task } ?? uploads.endIndex)
+        }
+        for upload in uploads.prefix(Self.ancestorsMax) { await noteHiddenEdits(by: upload) }
+        if let last = implied.last {
+            let names = implied.map(\.task).distinct.map(name)
+            notices.append(
+                "the task starts from the files of \(names.abridged); those come here only with 'client cp', "
+                    + "as in: client cp \(last.task):")
+        }
+        let replaced = Set(implied.filter { $0.condition == nil }.map(\.task))
+        return given.filter { $0.upload == nil && ($0.condition != nil || !replaced.contains($0.task)) } + uploads
+    }
+
+    /// The uploads that give all steps behind some dependencies, sorted by age.
+    private mutating func ancestry(of named: [DependencyView]) async throws -> [DependencyView] {
+        var wanted: Set<DependencyView> = []
+        var (due, skipped) = (Self.uploads(for: named)[...], Set<String>())
+        let parents = Set(named.map(\.task))
+        let countMax = min(parents.count, Self.parentsMax) + Self.ancestorsMax
+        while let next = due.popFirst() {
+            if known[next.task] == nil {
+                guard known.count < countMax else {
+                    if !isMerged(next.task) { skipped.insert(next.task) }
+                    continue
+                }
+                let task = try await api.connection.task(ifKept: next.task)
+                known[next.task] = .some(task)
+                if isStep(task) { due += Self.uploads(for: task?.spec?.dependencies ?? []) }
+                if task == nil, !parents.contains(next.task), !isMerged(next.task) {
+                    notices.append("the earlier step \(next.task) is no longer kept, so the task lacks its files")
+                }
+            }
+            let task = known[next.task] ?? nil
+            if isStep(task) {
+                wanted.insert(next)
+            } else if task?.spec?.files != nil, named.contains(DependencyView(task: next.task)),
+                !named.contains(where: { $0.task == next.task && $0.upload != nil })
+            {
+                notices.append(
+                    "\(name(of: next.task)) is from another user or folder, so the task only waits for it; "
+                        + "to take its files, use --upload-from")
+            }
+        }
+        if !skipped.isEmpty {
+            notices.append(
+                "the task lacks the files of \(skipped.sorted().abridged), since only the nearest \(countMax) "
+                    + "steps are taken; fetch those with 'client cp', and submit it again")
+        }
+        let whole = Set(wanted.filter { $0.upload == "" }.map(\.task))
+        return wanted.filter { $0.upload == "" || !whole.contains($0.task) }
+            .sorted { ($0.task, $0.upload ?? "") < ($1.task, $1.upload ?? "") }
+    }
+
+    /// A task's uploads, and one of all files for each other parent that must complete.
+    private static func uploads(for dependencies: [DependencyView]) -> [DependencyView] {
+        let uploading = Set(dependencies.filter { $0.upload != nil }.map(\.task))
+        return dependencies.compactMap {
+            let condition = $0.condition == Dependency.Condition.success.name ? nil : $0.condition
+            guard $0.upload != nil || condition == nil && !uploading.contains($0.task) else { return nil }
+            return DependencyView(task: $0.task, condition: condition, upload: $0.upload ?? "")
+        }
+    }
+
+    private func isStep(_ task: TaskView?) -> Bool {
+        task?.spec?.files != nil && task?.submitter == user && task?.spec?.resultFolder == project.top
+    }
+
+    private func isMerged(_ id: String) -> Bool { origins.knows(Self.mergeFact(of: id, in: project.top)) }
+
+    /// Whether a step has files or may get some; names one whose files are gone.
+    private mutating func hasFiles(_ id: String) -> Bool {
+        guard let task = known[id] ?? nil else { return false }
+        guard task.allOutputs.contains(where: { $0.lost == true }) else {
+            return task.state != .complete || task.array != nil || task.spec?.delete == true
+                || task.allOutputs.contains { $0.files != nil || $0.error != nil }
+        }
+        if !isMerged(id) { notices.append("the task lacks the files of \(name(of: id)): \(task.lossText)") }
+        return false
+    }
+
+    private func name(of id: String) -> String {
+        (known[id] ?? nil)?.name.map { "\($0) (\(id.suffix(12)))" } ?? "task \(id.suffix(12))"
+    }
+
+    /// Names the files that the user has edited since a step was submitted, and that it has written too.
+    private mutating func noteHiddenEdits(by upload: DependencyView) async {
+        guard let task = known[upload.task] ?? nil, task.array?.chunks ?? 0 <= Self.comparedChunksMax,
+            let since = MergeOptions.submissionTime(of: task.id), let top = try? TreePath(upload.upload ?? "")
+        else { return }
+        var parts = task.storedParts
+        if task.array != nil {
+            try? await task.forEachEndedChunk(api.connection) { parts += $0.map { ResultPart($0, of: task.id) } }
+        }
+        let reader = PartReader(api)
+        let written = try? await reader.blocking { [parts] in
+            try reader.fetchManifests(of: parts)
+            var paths: Set<TreePath> = []
+            for part in parts {
+                guard let (manifest, source) = try part.files.map(reader.open) else { continue }
+                let marks = try reader.marks(of: part)
+                try manifest.forEachEntry(from: source) {
+                    if top.contains($0.path), marks.isMade($0.path) { paths.insert($0.path) }
+                }
+            }
+            return paths
+        }
+        var hidden = PathTally()
+        for path in (written ?? []).sorted()
+        where !"\(path)".lies(in: ".git") && !path.isBytecode && origins.isEdited(path, in: project.top, since: since) {
+            hidden.add(path)
+        }
+        guard let names = hidden.text else { return }
+        notices.append(
+            "the task will see the version from \(name(of: task.id)), and not your later edit, of \(names); to "
+                + "use yours, run 'client cp \(task.id):', and then name that step with --after")
+    }
+}

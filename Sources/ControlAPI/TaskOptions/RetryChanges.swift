@@ -1,0 +1,42 @@
+package import Model
+
+/// The options for resources, time and placement that a retry has in place of its original's.
+package struct RetryChanges: Hashable, Sendable {
+    /// Holds the options; all that `fieldNames` does not list are ignored.
+    package var view = SpecView(command: [])
+
+    /// The accepted JSON keys, which are those of a task.
+    package static let fieldNames: Set<String> = [
+        "cpus", "memory", "pids", "gpus", "resources", "disk", "shm_size", "constraints", "priority",
+        "preemptible", "not_before", "timeout_seconds", "grace_seconds",
+    ]
+
+    static let options = TaskOption.all.filter { fieldNames.contains($0.key) }
+
+    /// Changes nothing.
+    package init() {}
+
+    /// Validates the options, and sets them in a spec.
+    package func apply(to spec: inout TaskSpec) throws(InvalidInput) {
+        for option in Self.options { try option.read(view, &spec) }
+        try view.checkCombinations(in: spec)
+        try view.checkCounts(in: spec)
+        if view.cpus != nil { spec.unnamedLimits.remove(.cpu) }
+        if view.memory != nil { spec.unnamedLimits.remove(.memory) }
+        if view.pids != nil { spec.unnamedLimits.remove(.pids) }
+    }
+}
+
+extension RetryChanges: KnownFields {
+    /// Reads every option that is present.
+    package init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: JSONKey.self)
+        for option in Self.options { try option.decode(fields, &view) }
+    }
+
+    /// Writes every option that is present.
+    package func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: JSONKey.self)
+        for option in Self.options { try option.encode(view, &fields) }
+    }
+}

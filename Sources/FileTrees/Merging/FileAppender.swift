@@ -1,0 +1,102 @@
+import Glibc
+
+/// Extends downloaded files in place, so that programs that have them open see them grow.
+///
+/// It writes only to an unchanged file with one link that a download of the same run wrote, and only
+/// if the new version begins with all of its content.
+package struct FileAppender {
+    private var reader: ItemReader
+    private let options: MergeOptions
+
+    init(_ source: any BlobSource, options: MergeOptions) {
+        (reader, self.options) = (ItemReader(source), options)
+    }
+
+    /// Extends the files that a merge would replace; that merge then finds them identical.
+    package static func extend(
+        _ manifest: TreeManifest, from source: some BlobSource, in path: String, options: MergeOptions
+    ) throws {
+        let destination = MergeDestination(path, options: options)
+        var (grown, extents) = ([FileListing.Item](), [Extent]())
+        var appender = FileAppender(source, options: options)
+        defer { options.origins.save() }
+        try manifest.forEachEntry(from: source) {
+            extents.append($0)
+        } entry: { entry in
+            defer { extents = [] }
+            guard entry.kind == .file, options.subpath.contains(entry.path),
+                options.marks.isMade(entry.path), !options.isExcluded(entry.path),
+                appender.shorterVersion(of: entry, at: destination.localPath(ofFile: entry.path)) != nil
+            else { return }
+            grown.append(FileListing.Item(entry: entry, extents: extents))
+        }
+        for item in grown {
+            _ = try appender.extend(destination.localPath(ofFile: item.entry.path), to: item)
+        }
+    }
+
+    /// Extends one file, which is known to begin with the extents `known`; returns whether it could.
+    mutating func extend(_ path: [UInt8], to item: FileListing.Item, known: [Extent] = []) throws
+        -> Bool
+    {
+        guard var status = shorterVersion(of: item.entry, at: path),
+            let file = Descriptor.workingDirectory.open(FileName(path), O_RDWR | O_NOFOLLOW),
+            file.rawStatus?.st_nlink == 1, file.status == status
+        else { return false }
+        let knownCount = zip(known, item.extents).prefix { $0 == $1 }.count
+        var offset: UInt64 = 0
+        for (position, extent) in item.extents.enumerated() {
+            defer { offset += UInt64(extent.length) }
+            if options.isCanceled() { throw FileTreeError.canceled }
+            let presentCount = Int(min(status.sizeBytes - offset, UInt64(extent.length)))
+            if presentCount == extent.length, position < knownCount || has(extent, file, at: offset) {
+                continue
+            }
+            let bytes = try reader.content(of: .init(entry: item.entry, extents: [extent]))
+            options.origins.ledger.add(extent, checksum: Checksum(bytes[...]).value)
+            guard file.holds(bytes[..<presentCount], at: offset), file.status == status else {
+                return false
+            }
+            guard presentCount < bytes.count else { continue }
+            status = try append(bytes[presentCount...], to: file, status, item.entry, path)
+        }
+        return true
+    }
+
+    /// The status of a local file that may be extended; a database's journal may not.
+    private func shorterVersion(of entry: TreeEntry, at path: [UInt8]) -> FileStatus? {
+        guard let status = Descriptor.workingDirectory.status(of: FileName(path)),
+            status.kind == .file, status.sizeBytes < entry.sizeBytes, !entry.path.isJournal,
+            [options.author, options.group ?? options.author].contains(where: {
+                options.origins.wasDownloaded(status, by: $0)
+            })
+        else { return nil }
+        return status
+    }
+
+    private func has(_ extent: Extent, _ file: Descriptor, at offset: UInt64) -> Bool {
+        guard let checksum = options.origins.ledger.checksum(of: extent),
+            let bytes = file.read(count: extent.length, at: Int(offset))
+        else { return false }
+        return Checksum(bytes[...]).value == checksum
+    }
+
+    /// Writes and records each piece, so that an interrupted download still knows the file as its own.
+    private func append(
+        _ bytes: ArraySlice<UInt8>, to file: Descriptor, _ before: FileStatus, _ entry: TreeEntry,
+        _ path: [UInt8]
+    ) throws(FileTreeError) -> FileStatus {
+        var failure: FileTreeError?
+        if lseek(file.number, off_t(before.sizeBytes), SEEK_SET) < 0
+            || !file.writeSparsely(bytes, at: before.sizeBytes)
+        {
+            failure = .system("write", String(decoding: path, as: UTF8.self))
+        }
+        // The ledger refuses a file whose times are equal, as they are if the task wrote in this tick.
+        futimens(file.number, FileClock.times(modified: min(entry.modifiedNanoseconds, FileClock.now - 1)))
+        let after = file.status ?? before
+        options.origins.recordDownload(after, by: options.author)
+        if let failure { throw failure }
+        return after
+    }
+}

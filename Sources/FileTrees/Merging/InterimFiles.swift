@@ -1,0 +1,253 @@
+import Glibc
+import Model
+
+/// Writes the files of running tasks into a user's folder, so that each can be taken back.
+///
+/// It makes no conflict copy, and keeps each file that it replaces. After `withdraw`, the merge of the
+/// results therefore leaves the folder as if nothing had come before it. A writer is a task, a rank or
+/// a chunk; all of them must have the same `MergeOptions.author`.
+package final class InterimFiles {
+    /// An entry that was written.
+    private struct Record {
+        var item: FileListing.Item
+        var attempt: String?
+        let site: Site
+        let local: [UInt8]
+    }
+
+    /// What the records of one merge share.
+    private final class Site {
+        let destination: MergeDestination
+        let replaced: ReplacedFiles
+        let author: String
+
+        init(_ path: String, _ options: MergeOptions) {
+            destination = MergeDestination(path, options: options)
+            (replaced, author) = (options.replaced, options.author)
+        }
+    }
+
+    /// The backup of a local file; one that `isSpare` would not have been made for a result.
+    private typealias Original = (path: [UInt8], folder: String, isSpare: Bool)
+
+    private let origins: FileOrigins
+    private var records: [Int: [TreePath: Record]] = [:]
+    // These are keyed by local paths.
+    private var writers: [[UInt8]: Int] = [:]
+    private var originals: [[UInt8]: Original] = [:]
+    private var createdFolders: Set<[UInt8]> = []
+    private var withheld: Set<[UInt8]> = []
+    private var untold = PathTally()
+
+    /// Begins with no files; `origins` must be that of the merges.
+    package init(_ origins: FileOrigins) { self.origins = origins }
+
+    /// The writers that have files here.
+    package var openWriters: Set<Int> { Set(writers.values) }
+
+    /// Names the files that wait for their writer's end, since another version has the name; each once.
+    package func takeWithheld() -> String? {
+        defer { untold = PathTally() }
+        return untold.text
+    }
+
+    /// Writes what has changed since the writer's last merge.
+    package func merge(
+        _ manifest: TreeManifest, from source: some BlobSource, into path: String, of writer: Int,
+        attempt: String?, options: MergeOptions
+    ) throws {
+        let site = Site(path, options)
+        var appender = FileAppender(source, options: options)
+        var due: [(record: Record, before: FileStatus?)] = []
+        var skipped: TreePath?
+        defer { origins.save() }
+        let items = try FileListing(manifest.tree.digest, from: source).items
+        for (path, item) in items.sorted(by: { $0.key < $1.key })
+        where (options.subpath.contains(path) || options.journals.contains(path))
+            && skipped?.contains(path) != true
+        {
+            let (known, isFolder) = (records[writer]?[path], item.entry.kind == .folder)
+            records[writer]?[path]?.attempt = attempt
+            guard isFolder || known?.item != item && options.marks.isMade(path) else { continue }
+            let local =
+                isFolder
+                ? site.destination.localPath(below: path) : site.destination.localPath(ofFile: path)
+            let record = Record(item: item, attempt: attempt, site: site, local: local)
+            guard !options.isExcluded(path), try makeRoom(for: record, of: writer, options) else {
+                skipped = path
+                continue
+            }
+            let before = Self.status(of: local)
+            if isFolder, before == nil { createdFolders.insert(local) }
+            if try isFolder && before != nil
+                || appender.extend(local, to: item, known: known?.item.extents ?? [])
+            {
+                add(record, of: writer)
+            } else {
+                due.append((record, before))
+            }
+        }
+        defer {
+            for (record, before) in due where Self.status(of: record.local) != before {
+                add(record, of: writer)
+            }
+        }
+        try write(due.map(\.record.item.entry.path), of: manifest, source, into: path, options)
+    }
+
+    /// Takes back the writer's entries that its newer tree lacks; all of them, if there is no tree.
+    ///
+    /// An earlier attempt's files are backed up, since no program has chosen to delete them.
+    package func withdraw(
+        of writer: Int, missingFrom listing: FileListing, attempt: String?, note: (MergeNote) -> Void
+    ) throws {
+        defer { origins.save() }
+        let gone = (records[writer] ?? [:]).filter {
+            listing.items[$0.key]?.entry.kind != $0.value.item.entry.kind
+        }
+        for (path, record) in gone.sorted(by: { $0.key > $1.key }) {
+            let (local, site) = (record.local, record.site)
+            records[writer]?[path] = nil
+            if createdFolders.contains(local), rmdir(FileName(local).text) == 0 {
+                createdFolders.remove(local)
+            }
+            guard writers[local] == writer else { continue }
+            writers[local] = nil
+            guard let status = Self.status(of: local), origins.wasDownloaded(status, by: site.author)
+            else { continue }
+            if let attempt, record.attempt != attempt {
+                note(.withdrawn(Self.text(local), keptIn: try backUp(record).folder))
+            }
+            if let original = originals.removeValue(forKey: local) {
+                if !restore(original, to: local) {
+                    note(.replaced(Self.text(local), keptIn: original.folder))
+                }
+            } else {
+                unlink(FileName(local).text)
+            }
+        }
+    }
+
+    /// Leaves the writer's remaining entries to the merge of its results.
+    package func release(_ writer: Int) {
+        for record in (records.removeValue(forKey: writer) ?? [:]).values {
+            createdFolders.remove(record.local)
+            guard writers[record.local] == writer else { continue }
+            writers[record.local] = nil
+            if let original = originals.removeValue(forKey: record.local), original.isSpare {
+                unlink(FileName(original.path).text)
+            }
+        }
+    }
+
+    private func add(_ record: Record, of writer: Int) {
+        records[writer, default: [:]][record.item.entry.path] = record
+        if record.item.entry.kind != .folder { writers[record.local] = writer }
+    }
+
+    /// Whether an entry may be written now; first backs up a file that the results would replace too.
+    private func makeRoom(for record: Record, of writer: Int, _ options: MergeOptions) throws -> Bool {
+        let (local, entry) = (record.local, record.item.entry)
+        guard let status = Self.status(of: local) else { return true }
+        if entry.kind == .folder {
+            if status.kind == .folder || entry.path == options.subpath && local.last == .slash {
+                return true
+            }
+            if status.kind == .link, let (folder, name) = try? Self.split(local),
+                let real = GitFolder.resolved(Array(folder.localPath.utf8)),
+                options.isNamedLink(Self.text(real + [.slash] + name))
+            {
+                return true
+            }
+        } else if status.kind == entry.kind, writers[local] ?? writer == writer {
+            if origins.wasDownloaded(status, by: options.author) { return true }
+            if try adopt(status, for: record, options) { return true }
+        }
+        if withheld.insert(local).inserted {
+            untold.add(local.starts(with: "./".utf8) ? Array(local.dropFirst(2)) : local)
+        }
+        return false
+    }
+
+    /// Backs up a local file that has not changed since the submission, and makes it the run's own.
+    private func adopt(_ status: FileStatus, for record: Record, _ options: MergeOptions) throws -> Bool {
+        let changed = status.changedNanoseconds + FileClock.resolution(of: status.changedNanoseconds)
+        guard
+            options.force || changed <= options.unchangedSinceNanoseconds ?? .min
+                || origins.wasDownloaded(status, by: FileOrigins.uploadAuthor)
+        else { return false }
+        let isSpare = origins.isReplaceable(status) && !options.keepsOthers
+        let (path, folder) = try backUp(record)
+        // The backup's hard link has changed the ctime.
+        guard let linked = Self.status(of: record.local), linked.sizeBytes == status.sizeBytes,
+            linked.modifiedNanoseconds == status.modifiedNanoseconds
+        else { return false }
+        originals[record.local] = (path, folder, isSpare)
+        origins.recordDownload(linked, by: options.author)
+        if !isSpare { options.note(.replaced(Self.text(record.local), keptIn: folder)) }
+        return true
+    }
+
+    private func write(
+        _ paths: [TreePath], of manifest: TreeManifest, _ source: some BlobSource, into path: String,
+        _ options: MergeOptions
+    ) throws {
+        var wanted: Set<TreePath> = []
+        for var path in paths {
+            while !path.isRoot, wanted.insert(path).inserted { path = path.parent }
+        }
+        guard !wanted.isEmpty else { return }
+        var options = options
+        options.isExcluded = { !wanted.contains($0) }
+        (options.comparison, options.cache, options.unsynced) = (nil, nil, nil)
+        // A database that is open here still gives a conflict; its copy waits for the results.
+        options.conflict = { [self, author = options.author] conflict in
+            let copy = Array(conflict.savedAs.utf8)
+            if let status = Self.status(of: copy), origins.wasDownloaded(status, by: author) {
+                unlink(conflict.savedAs)
+            }
+            let local = Array(conflict.path.utf8)
+            if withheld.insert(local).inserted { untold.add(local) }
+        }
+        try TreeUnpacker.merge(manifest.tree.digest, from: source, into: path, options: options)
+    }
+
+    private func backUp(_ record: Record) throws(FileTreeError) -> (path: [UInt8], folder: String) {
+        let (parent, name) = try Self.split(record.local)
+        let destination = record.site.destination
+        return try record.site.replaced.store(
+            name, in: parent, as: destination.names(of: record.item.entry.path),
+            below: destination.folder)
+    }
+
+    /// Puts a backup in its old place, where any result may replace it.
+    private func restore(_ original: Original, to local: [UInt8]) -> Bool {
+        guard let (parent, name) = try? Self.split(local) else { return false }
+        let (backup, temporary) = (FileName(original.path), FileName.temporary())
+        defer { parent.file.remove(temporary) }
+        guard linkat(AT_FDCWD, backup.text, parent.descriptor, temporary.text, 0) == 0,
+            renameat(parent.descriptor, temporary.text, parent.descriptor, FileName(name).text) == 0
+        else { return false }
+        parent.file.remove(temporary)
+        if original.isSpare { unlink(backup.text) }
+        if let status = Self.status(of: local) {
+            origins.recordDownload(status, by: FileOrigins.uploadAuthor)
+        }
+        return true
+    }
+
+    private static func split(_ local: [UInt8]) throws(FileTreeError) -> (OutputFolder, [UInt8]) {
+        let start = local.lastIndex(of: .slash).map { $0 + 1 } ?? 0
+        let folder = start == 0 ? [.dot] : Array(local[..<start])
+        guard let file = Descriptor.workingDirectory.openFolder(FileName(folder), follows: true) else {
+            throw .system("open the folder", text(folder))
+        }
+        return (OutputFolder(file: file, path: .root, localPath: text(folder)), Array(local[start...]))
+    }
+
+    private static func status(of local: [UInt8]) -> FileStatus? {
+        Descriptor.workingDirectory.status(of: FileName(local))
+    }
+
+    private static func text(_ local: [UInt8]) -> String { String(decoding: local, as: UTF8.self) }
+}

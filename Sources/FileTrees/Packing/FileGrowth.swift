@@ -1,0 +1,39 @@
+/// Finds the stored extents that a large file still begins with, so that only its new end is read.
+///
+/// It compares the file's beginning and its former end, where formats that are rewritten in place keep
+/// their headers and indexes. A change elsewhere goes unseen, so this is never used for a result.
+struct FileGrowth {
+    private var reader: ItemReader
+
+    /// How much of the former end is compared.
+    private static let comparedSizeBytes = 64 << 10
+    /// This many short extents at a file's end are read again as one, which bounds its manifest.
+    private static let shortCountMax = 64
+
+    /// `source` has the blobs that the stamps name.
+    init(_ source: any BlobSource) { reader = ItemReader(source) }
+
+    /// The extents to keep; none unless the file has grown.
+    mutating func extents(of stamp: Stamp, in file: Descriptor, _ entry: TreeEntry, _ status: FileStatus)
+        -> [Extent]
+    {
+        let old = stamp.status
+        guard old.inode == status.inode, old.sizeBytes < status.sizeBytes,
+            old.sizeBytes > TreeBuilder.packedSizeBytesMax, let first = stamp.extents.first
+        else { return [] }
+        var compared = [(first, UInt64(0))]
+        var offset = old.sizeBytes
+        for extent in stamp.extents.dropFirst().reversed()
+        where old.sizeBytes - offset < Self.comparedSizeBytes {
+            offset -= UInt64(extent.length)
+            compared.append((extent, offset))
+        }
+        for (extent, offset) in compared {
+            guard let bytes = try? reader.content(of: .init(entry: entry, extents: [extent])),
+                file.holds(bytes[...], at: offset)
+            else { return [] }
+        }
+        let short = stamp.extents.reversed().prefix { $0.length < FileSplitter.pieceSizeBytesMin }
+        return stamp.extents.dropLast(short.count < Self.shortCountMax ? 0 : short.count)
+    }
+}
