@@ -77,11 +77,11 @@ enum reach { reach_none, reach_foreground, reach_all };
 // Which children of a process should get a signal that is meant for it.
 static enum reach reach_of(pid_t id, int number) {
     static const char *const shells[] = {"sh", "bash", "dash", "ash", "busybox", "zsh", "ksh", "mksh", "csh", "tcsh", "fish", NULL};
-    static const char *const makes[] = {"make", "gmake", NULL};
+    static const char *const wrappers[] = {"make", "gmake", "time", "flock", "xargs", NULL};
     struct status status = status_of(id);
+    // These pass no signal on: make only cleans up and dies, and time leaves SIGINT to the terminal.
+    if ((number == SIGINT || !has(status.ignored, number)) && runs(id, wrappers)) return reach_all;
     if (has(status.ignored, number)) return reach_none;
-    // The handler of make only cleans up and dies.
-    if (runs(id, makes)) return reach_all;
     if (!runs(id, shells)) return reach_none;
     // Shells always catch SIGINT, and expect the terminal to send it to their children.
     if (!has(status.caught, number) || number == SIGINT) return reach_all;

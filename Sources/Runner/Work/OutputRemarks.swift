@@ -52,19 +52,12 @@ struct OutputRemarks {
             }
     }
 
-    /// The files that the task wrote and that are discarded: in its root, its home and its sent folders.
+    /// The files that the task wrote and that are discarded: in its root and its sent folders.
     private func strayFiles(isHere: Bool) -> PathTally {
         var files = PathTally()
         if isHere {
             addFiles(in: "\(paths.layer)/upper", shownAt: "", to: &files) {
                 Self.systemFolders.contains($0)
-            }
-        }
-        if let named = paths.work.homePaths {
-            addFiles(in: "\(paths.work.root)/\(TreePath.taskHome)", shownAt: "~", to: &files) {
-                path in
-                guard let path = try? TreePath("\(TreePath.taskHome)/\(path)") else { return false }
-                return named.contains(path) || path.database.map(named.contains) == true
             }
         }
         for layer in Files.names(in: paths.softwareLayers).sorted().map({

@@ -267,8 +267,10 @@ struct WorkFolder: Sendable {
             if let homePaths, Self.homeFolder.contains(path),
                 !homePaths.contains(where: { $0.contains(path) || $0 == path.database })
             {
-                return status.kind == .folder && homePaths.contains(where: path.contains)
-                    ? .descend : .skip
+                // Settings and caches are dropped. Other files are kept for `cp`, though they were not named.
+                if status.kind == .folder, homePaths.contains(where: path.contains) { return .descend }
+                if path.bytes.dropFirst().contains("/.".utf8) { return .skip }
+                if status.kind == .folder { return max(.descend, other?(path, status) ?? .include) }
             }
             let isParent = status.kind == .folder && mountPoints.contains(where: path.contains)
             return max(isParent ? .descend : .include, other?(path, status) ?? .include)

@@ -10,6 +10,7 @@ struct AtHomeTests {
     private static let paths = ["has_its_paths", "works_behind_links", "has_an_environment_inside"]
     private static let home = [
         "carries_home_paths", "lands_only_by_the_record", "follows_no_foreign_link",
+        "finds_paths_in_words", "carries_what_belongs_together",
     ]
     private static let caches = [
         "keeps_its_cache", "sends_models_by_name", "returns_staged_files", "starts_a_launcher",

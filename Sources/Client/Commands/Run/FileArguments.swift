@@ -1,4 +1,5 @@
 import ArgumentParser
+import Console
 import ControlAPI
 import Submission
 import Workspace
@@ -29,6 +30,11 @@ struct FileArguments: ParsableArguments {
                 + "folder when the task ends. Quote the pattern. Repeatable.",
             valueName: "pattern"))
     var download: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "In a project, make a path in your home part of the run, as if the command named it: it goes along, "
+                + "and what the task writes there comes back. Repeatable.", valueName: "path"))
+    var homePath: [String] = []
     @Flag(for: \.delete) var delete: Bool
     @Option(
         help: ArgumentHelp(
@@ -61,7 +67,15 @@ struct FileArguments: ParsableArguments {
         request.typedOptions +=
             download.typed("--download") + with.typed("--with") + checkpoint.typed("--checkpoint")
         let download = download.map { project?.place(of: $0, isPattern: true) ?? $0 }
-        let checkpoint = checkpoint.map { project?.place(of: $0) ?? $0 }
+        request.typedOptions += homePath.typed("--home-path")
+        request.files.homePaths = homePath.map { $0.isAbsolutePath ? $0 : LocalPath($0).destination }
+        let checkpoint = checkpoint.map { word in
+            guard let place = project?.place(of: word) else { return word }
+            guard place == word, word.isAbsolutePath, case let own = TaskCopy.place(of: word), own != word
+            else { return place }
+            request.files.homePaths.append(word)
+            return own
+        }
         (request.files.here, request.files.upload, request.files.download) = (
             here, upload, download
         )

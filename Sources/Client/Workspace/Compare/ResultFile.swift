@@ -38,7 +38,11 @@ package struct ResultFile: Equatable, Sendable {
             fields = try Self.record(in: lines, isGrowing: isGrowing).fields(named: nil, or: name)
         } else {
             if isGrowing, !rest.isEmpty, lines.count > 1 { lines.removeLast() }
-            fields = try Self.assignments(in: lines) ?? ResultTable(lines, name: name).fields
+            if let assignments = Self.assignments(in: lines) {
+                fields = assignments
+            } else {
+                fields = try ResultTable(lines, name: name).fields
+            }
         }
         guard !fields.isEmpty else { throw InvalidInput("has no numbers") }
         guard fields.count <= Self.fieldCountMax else {

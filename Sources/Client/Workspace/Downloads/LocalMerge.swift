@@ -104,10 +104,16 @@ final class LocalMerge {
         let copy = folder.map {
             Self.shown("\($0)/\(TreePath.taskHome)".replacing("//", with: "/"))
         }
+        // The hint takes the file's whole folder, where a program most likely wrote others too.
+        let names = path.fields(separatedBy: "/")
+        let depth = max(names.count - 1, 2)
+        let nearest = names.prefix(depth).joined(separator: "/")
+        let above = "~/" + (depth > 2 ? Shell.quoted(names[1..<depth - 1].joined(separator: "/")) + "/" : "")
         stranded =
             stranded ?? copy.map { "the files of the task's home, such as \(path), are in \($0)" }
-            ?? "did not copy \(path), since this machine has no record that you named that path, or a link now "
-            + "lies on its way; to get all such files, run: client cp \(task):\(TreePath.taskHome) FOLDER"
+            ?? "did not copy \(path), since you did not name that path on this machine, or a link now lies on its "
+            + "way; to get it, run: client cp \(Shell.quoted("\(task):\(nearest)")) \(above); next time, name its "
+            + "folder with --home-path"
     }
 
     /// Notes the files that the task deleted in its home, which a download never deletes.
@@ -229,9 +235,10 @@ final class LocalMerge {
             guard untouched.count <= Self.untouchedCountMax, let kind = Self.words(for: kind)
             else { return }
             let source = local.hasPrefix("../") ? local : path.description
+            let upload = TreePath.taskHome.contains(path) ? "" : "to send it, add --upload \(Shell.quoted(source)); "
             untouched[path] =
                 "client: left \(Self.shown(local)) as it is, since \(kind) only works where it was "
-                + "made; to send it, add --upload \(Shell.quoted(source)); to get the "
+                + "made; \(upload)to get the "
                 + "task's, run: client cp \(Shell.quoted("\(task):\(path)")) FOLDER"
         }
     }

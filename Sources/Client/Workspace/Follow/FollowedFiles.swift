@@ -1,6 +1,7 @@
 import Console
 import ControlAPI
 import FileTrees
+import Model
 import Synchronization
 
 /// What the rounds of `--follow` share with the download of the results.

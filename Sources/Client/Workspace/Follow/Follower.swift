@@ -1,6 +1,6 @@
 package import APIClient
 import Console
-package import ControlAPI
+import ControlAPI
 import Glibc
 import Model
 

@@ -28,6 +28,9 @@ struct HomePaths: Sendable {
     /// Those among them that exist, and are therefore sent.
     private(set) var sent: [HomePath] = []
 
+    /// The words with placeholders whose paths, one for each member, are among them.
+    var patterns: [String] = []
+
     /// Characters after which a name is not known until the task runs.
     private static let openCharacters: Set<Character> = ["{", "*", "?", "[", "$"]
 
@@ -39,7 +42,7 @@ struct HomePaths: Sendable {
     init(among words: [String], in home: UserHome, _ visible: VisiblePaths, taken: [String]) throws
     {
         var seen: Set<HomePath> = []
-        let found = words.compactMap { Self.path(for: $0, in: home, visible) }.filter { path in
+        let found = words.flatMap(home.pieces).compactMap { Self.path(for: $0, in: home, visible) }.filter { path in
             guard seen.insert(path).inserted else { return false }
             let typed = "\(home.real)/\(path.name)"
             return !taken.contains {
@@ -56,7 +59,7 @@ struct HomePaths: Sendable {
             throw ClientFailure(
                 run:
                     "the command names \(all.count) paths in your home, and fewer than \(TaskSpec.homePathsMax) "
-                    + "can go along; name their folder too, as in --env DATA=FOLDER")
+                    + "can go along; name their folder too, with --home-path FOLDER")
         }
         sent = all.filter { LocalPath($0.real).type != nil }
     }
@@ -66,9 +69,25 @@ struct HomePaths: Sendable {
         all.append(HomePath(name: name, real: LocalPath("\(home.real)/\(name)").destination))
     }
 
-    /// The uploads of the paths that exist.
+    /// The uploads of the paths that exist, with the journals of a database.
     var sources: [PackSource] {
-        sent.compactMap { path in path.place.map { PackSource(path: path.real, destination: $0) } }
+        let places = Set(sent.compactMap(\.place))
+        return sent.flatMap { path -> [PackSource] in
+            guard let place = path.place else { return [] }
+            let journals = place.journals.filter { !places.contains($0) }.map {
+                PackSource(path: path.real + "\($0)".dropFirst("\(place)".count), destination: $0)
+            }
+            return [PackSource(path: path.real, destination: place)]
+                + journals.filter { LocalPath($0.path).type == S_IFREG }
+        }
+    }
+
+    /// Whether a path is one of these, or lies in one.
+    func contains(_ real: String) -> Bool { all.contains { real.lies(in: $0.real) } }
+
+    /// The option that makes a path part of the run; `nil` if it cannot be.
+    static func option(for path: String, in home: UserHome, _ visible: VisiblePaths) -> String? {
+        Self.path(for: path, in: home, visible).map { "--home-path \(Shell.quoted("\(home.link ?? home.real)/\($0.name)"))" }
     }
 
     private static func path(for word: String, in home: UserHome, _ visible: VisiblePaths)

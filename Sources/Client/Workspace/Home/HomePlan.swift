@@ -14,6 +14,8 @@ struct HomePlan: Sendable {
     private let project: Project
     private let words: [String]
 
+    /// The most members whose own paths are found; for more, a placeholder stands for its whole folder.
+    private static let memberCountMax = 200
     /// The most cached models that are sent by name.
     private static let modelCountMax = 24
 
@@ -43,13 +45,28 @@ struct HomePlan: Sendable {
 
     /// Chooses the paths that are part of the run; `shared` lists the folders that all nodes have.
     mutating func choosePaths(
-        _ visible: VisiblePaths, beside software: SoftwarePlan?, hasPython: Bool,
-        shared: () async -> [String]
+        _ visible: VisiblePaths, for spec: SpecView, named: [String], beside software: SoftwarePlan?,
+        hasPython: Bool, shared: () async -> [String]
     ) async throws {
-        let taken = software?.places ?? []
-        paths = try HomePaths(among: words, in: home, visible, taken: taken)
+        var taken = software?.places ?? []
+        paths = try HomePaths(among: words + named, in: home, visible, taken: taken)
         if !paths.all.isEmpty, let shared = await shared().nonEmpty {
-            paths = try HomePaths(among: words, in: home, visible, taken: taken + shared)
+            taken += shared
+            paths = try HomePaths(among: words + named, in: home, visible, taken: taken)
+        }
+        let patterns = words.filter { $0.contains("{") && home.name(of: $0) != nil }
+        if let filled = Self.filling(patterns, for: spec),
+            let own = try? HomePaths(
+                among: words.filter { !patterns.contains($0) } + filled + named, in: home, visible, taken: taken)
+        {
+            paths = own
+            paths.patterns = patterns
+        }
+        for path in named where visible.missing(path) != nil && !paths.contains(LocalPath(path).destination) {
+            throw ClientFailure(
+                run: "\(Shell.quoted(path)) cannot be part of the run: that takes a path in your home that has no "
+                    + "name with a leading dot, and holds neither the project nor an environment; to send a folder "
+                    + "one way, use --with")
         }
         for (package, folder) in KnownTools.stagingFolders {
             let sites = software?.siteFolders ?? []
@@ -61,6 +78,19 @@ struct HomePlan: Sendable {
             {
                 paths.addOutput(folder, in: home)
             }
+        }
+    }
+
+    /// The words as each member of a small array gets them; `nil` if that is not known here.
+    private static func filling(_ words: [String], for spec: SpecView) -> [String]? {
+        guard !words.isEmpty, let indices = spec.array.flatMap({ try? IndexRanges($0.indices).indices }),
+            indices.count <= memberCountMax
+        else { return nil }
+        let grid = try? spec.checkedGrid()
+        return indices.flatMap { index in
+            let values = zip(grid?.names ?? [], grid?.values(of: index) ?? []).map { ("{\($0)}", $1) }
+            let own = spec.indexArgument == true && spec.replaceInWords == true ? [("{}", "\(index)")] : []
+            return words.map { word in (values + own).reduce(word) { $0.replacing($1.0, with: $1.1) } }
         }
     }
 

@@ -43,6 +43,6 @@ struct HomeTargets: Sendable {
 
     /// A path in the task's home, written with `~`.
     static func shown(_ path: TreePath) -> String {
-        "~" + "\(path)".dropFirst(TaskFiles.homeFolder.count)
+        TreePath.taskHome.contains(path) ? "~" + "\(path)".dropFirst(TaskFiles.homeFolder.count) : "\(path)"
     }
 }

@@ -19,6 +19,18 @@ package struct UserHome: Sendable {
         link = LocalPath(named).normalized == real ? nil : LocalPath(named).normalized
     }
 
+    /// The paths in the home that a word has inside, as `-I/home/me/inc` and lists do; otherwise the word.
+    func pieces(of word: String) -> [String] {
+        let starts = [link, real, "$HOME", "${HOME}"].compactMap { $0 }
+        let text = VisiblePaths.path(in: word)
+        guard starts.contains(where: { text.dropFirst().contains("\($0)/") }), LocalPath(text).type == nil
+        else { return [word] }
+        return text.split { $0.isWhitespace || ",=\"'".contains($0) }.map { piece in
+            // An option of one letter, as in `-I` or `-o`.
+            String(piece.first == "-" && name(of: String(piece.dropFirst(2))) != nil ? piece.dropFirst(2) : piece)
+        }
+    }
+
     /// The part of a path that follows the home, as it is written; `nil` for any other path.
     ///
     /// `~/` and `$HOME/` count too, since a program or its shell may expand them.

@@ -12,6 +12,8 @@ struct ArgumentPaths: Sendable {
     let hasCache: Bool
     /// The values of the user's variables and of `--grid`.
     let values: [String]
+    /// The home, if paths in it can be part of the run.
+    let userHome: UserHome?
 
     private static let shownMax = 3
     /// The most `parts` of a command that are checked.
@@ -26,7 +28,7 @@ struct ArgumentPaths: Sendable {
                 return [word.isAbsolutePath ? word : word.keyAndValue?.value ?? word]
             }
             // After a `cd`, relative paths start elsewhere.
-            let words = word.split { $0.isWhitespace || "\"';|&<>()=,".contains($0) }.map(
+            let words = word.replacing("HOME\"/", with: "HOME/").split { $0.isWhitespace || "\"';|&<>()=,".contains($0) }.map(
                 String.init)
             return words.filter { !(words.contains("cd") && $0.hasPrefix("..")) }
         }
@@ -38,11 +40,11 @@ struct ArgumentPaths: Sendable {
         let exclusions = plan.exclusions.filter { $0.value == .rule }
         var (lines, options, typed) = ([String](), [String](), TypedCommand.current)
         var spellings: Set<String> = []
-        for part in Self.parts(of: plan.command) + ["."] {
+        for part in Self.parts(of: plan.command).flatMap({ userHome?.pieces(of: $0) ?? [$0] }) + ["."] {
             let path =
                 part.hasPrefix("~/")
                 ? (home ?? "~") + part.dropFirst() : VisiblePaths.path(in: part)
-            guard let cure = cure(forOutside: path) ?? cure(for: path, among: exclusions) else {
+            guard let cure = cure(forOutside: path) ?? cure(for: path, among: exclusions) ?? cure(forInstalled: path) else {
                 continue
             }
             lines.append(cure.text)
@@ -57,6 +59,13 @@ struct ArgumentPaths: Sendable {
         }
         for text in ProjectCode.paths(inScriptsOf: plan.command) {
             let path = text.hasPrefix("~/") ? (home ?? "~") + text.dropFirst() : text
+            if let option = userHome.flatMap({ HomePaths.option(for: path, in: $0, visible) }) {
+                lines.append(
+                    "the script names \(Shell.quoted(path)), which is not part of the run; to send it, and get what "
+                        + "is written there, add: \(option)")
+                options.append(option)
+                continue
+            }
             // Many strings in a script only look like paths, so count only those that exist.
             guard LocalPath(path).names.count > 1, let cure = cure(forOutside: path),
                 let option = cure.option,
@@ -98,7 +107,8 @@ struct ArgumentPaths: Sendable {
         let isEmpty = LocalPath(real).type == S_IFDIR && LocalPath(real).entries.isEmpty
         let cache = LocalPath("\(home ?? "")/.cache").destination
         if hasCache, real == cache || real.lies(in: cache) && LocalPath(real).type == nil {
-            return nil
+            let text = "\(Shell.quoted(path)) lies in the node's cache, so what the task writes there stays on the node"
+            return real == cache ? nil : (text, nil, nil)
         }
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
             // Suggest a name that matches no existing file, however `{}` is filled in.
@@ -125,6 +135,18 @@ struct ArgumentPaths: Sendable {
         }
         let option = "--upload \(Shell.quoted(real))"
         return (loss + "to send it, write only its name, and add: \(option)", option, "./\(name)")
+    }
+
+    /// Warns of an output in an installed folder in the home, which goes only one way.
+    private func cure(forInstalled path: String) -> Cure? {
+        guard userHome?.name(of: path)?.contains("{") == false, path.isAbsolutePath, LocalPath(path).type == nil,
+            case let real = LocalPath(path).destination, !real.lies(in: visible.project.top),
+            let folder = plan.software?.places.first(where: real.lies)
+        else { return nil }
+        return (
+            "\(Shell.quoted(path)) lies in \(Shell.quoted(folder)), which is sent as installed software, so what "
+                + "the task writes there will not come back; for data, use --home-path in place of --with", nil, nil
+        )
     }
 
     private func cure(for path: String, among exclusions: [TreePath: Exclusion]) -> Cure? {

@@ -116,7 +116,7 @@ struct ExportedVariables: Sendable {
         }
         return "variables that stay here: \(list)"
             + (hasPaths
-                ? "; use paths inside the project, or send a folder by --with" : "")
+                ? "; use paths inside the project, or name one in your home with --home-path" : "")
             + (option ?? "")
     }
 

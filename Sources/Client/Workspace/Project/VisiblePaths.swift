@@ -27,6 +27,9 @@ struct VisiblePaths: Sendable {
 
     /// Adds the paths in the home that are part of the run.
     mutating func add(_ paths: HomePaths, in home: UserHome) {
+        provided += paths.patterns.compactMap(home.name).flatMap { name in
+            [home.real, home.link].compactMap { $0.map { "\($0)/\(name)" } }
+        }
         provided += paths.all.flatMap { path in
             [home.real, home.link].compactMap { $0.map { "\($0)/\(path.name)" } }
         }

@@ -1,6 +1,7 @@
 package import APIClient
 import Console
 package import ControlAPI
+import Foundation
 import Model
 
 /// Prints the nodes' notices about a task's or an array's results, without duplicates.
@@ -23,6 +24,7 @@ package struct FileNotices {
         where shown.insert(notice).inserted {
             Output.notice("\(task.map { "task \($0): " } ?? "")\(notice)")
         }
+        if isAttached { Output.notice(remarks.homeAdvice) }
     }
 
     /// Prints the chunks' notices that were not shown yet.
@@ -39,6 +41,7 @@ package struct FileNotices {
         for remark in view?.remarks ?? [] where remark.isNews(hasFiles: hasFiles) {
             Output.notice(remark.message)
         }
+        Output.notice(view?.remarks.homeAdvice)
     }
 }
 
@@ -64,6 +67,17 @@ extension TaskView {
     }
 
     private static let namedRanksMax = 5
+}
+
+extension [RemarkView] {
+    /// In a project, how to keep the files that a task has left in the home, if a remark names one.
+    fileprivate var homeAdvice: String? {
+        guard let stray = first(where: { $0.cause == OutputRemark.Cause.strayFiles.rawValue }),
+            let home = UserHome(ProcessInfo.processInfo.environment), let project = try? Project.find(),
+            stray.message.contains("'\(home.real)/"), !stray.message.contains(project.top)
+        else { return nil }
+        return "to get what a task writes in your home, name that folder with --home-path"
+    }
 }
 
 extension RemarkView {

@@ -18,6 +18,8 @@ package struct LeftBehind: Sendable {
     let hasFiles: Bool
     /// In a project, the variables that were sent or withheld.
     var exported: ExportedVariables?
+    /// The option that makes a path in the home part of the run, if it can be.
+    var homeOption: @Sendable (String) -> String? = { _ in nil }
 
     /// A shell's exit code for an unknown command.
     private static let notFoundCode: Int32 = 127
@@ -215,6 +217,12 @@ package struct LeftBehind: Sendable {
             return (word, "\(isEnvironment ? "--with" : "--upload") \(word)")
         }
         var wanted = LocalPath(real).type == S_IFDIR ? path : LocalPath(path).parent.path
+        // A program needs its folder on PATH, which only --with gives.
+        if LocalPath(wanted).name != "bin", !path.contains(".so"),
+            let option = [wanted, LocalPath(real).parent.path, real].lazy.compactMap(homeOption).first
+        {
+            return (Shell.quoted(path), option)
+        }
         // Skip links from /usr, which the node reports. A program in /opt needs its package.
         if real.lies(in: "/opt"), path.lies(in: "/usr") { return nil }
         if wanted.lies(in: "/opt"), LocalPath(wanted).names.count > 2,

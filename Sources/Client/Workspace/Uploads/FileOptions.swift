@@ -12,6 +12,8 @@ package struct FileOptions {
     /// The values of `--upload`, `--download` and `--with`.
     package var (upload, download, with) = ([String](), [String](), [String]())
 
+    /// The absolute paths that `--home-path` and `--checkpoint` name in the home.
+    package var homePaths: [String] = []
     /// The flag `--follow`.
     package var follows = false
     /// The value of `--apart`.
@@ -42,6 +44,9 @@ package struct FileOptions {
         guard !(withEnv && withoutEnv) else {
             throw ClientFailure(
                 run: "--with-env cannot be combined with --without-env; omit one of them")
+        }
+        guard project != nil || homePaths.isEmpty else {
+            throw ClientFailure(run: "--home-path: only a project's task has your home; see 'client init', or use --upload")
         }
         guard project != nil || !clearsCache else {
             throw ClientFailure(

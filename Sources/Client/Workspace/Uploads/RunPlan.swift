@@ -45,11 +45,15 @@ package struct RunPlan {
         let hasOwnRoot = given.image != nil || given.rootfs != nil
         var (spec, shell, added, notices) = (given, variables, [String](), [String]())
         var (files, tool) = (options, String?.none)
+        // pyenv's shims choose their Python here, so they need the task's own setting.
+        for (name, value) in (given.environment ?? []).compactMap(\.keyAndValue) where name == "PYENV_VERSION" {
+            shell[name] = value
+        }
         let age = files.project == nil ? nil : try await cluster.homeRefusal()
         let isAtHome = files.project != nil && age == nil
         if files.here, !files.withoutEnv, !hasOwnRoot,
             let runner = try ProjectRunner(
-                given.command, in: real, variables: variables, runsTasks: isAtHome)
+                given.command, in: real, variables: shell, runsTasks: isAtHome)
         {
             (spec.command, shell, added, tool) = (
                 runner.command, runner.variables, runner.settings, runner.task?.tool
@@ -125,10 +129,15 @@ package struct RunPlan {
             var visible = VisiblePaths(
                 in: project, for: spec, beside: software, home: shell["HOME"], onNodes: onNodes)
             try await home?.choosePaths(
-                visible, beside: software, hasPython: hasPython, shared: cluster.sharedFolders)
+                visible, for: spec, named: files.homePaths, beside: software, hasPython: hasPython,
+                shared: cluster.sharedFolders)
             if let home {
                 visible.add(home.paths, in: home.home)
-                uploads.add(home.paths)
+                try uploads.add(home.paths, for: spec)
+                leftBehind.homeOption = { [visible] in HomePaths.option(for: $0, in: home.home, visible) }
+            } else if let path = files.homePaths.first {
+                throw ClientFailure(
+                    run: "\(Shell.quoted(path)) cannot be part of the run, since \(age ?? "HOME names no usable folder")")
             }
             settle(in: project, files, onNodes: onNodes, age: age)
             export(shell, visible, given: given)
@@ -201,7 +210,7 @@ package struct RunPlan {
         (self.variables, leftBehind.exported) = (exported, exported)
         arguments = ArgumentPaths(
             visible: visible, plan: uploads, home: shell["HOME"],
-            hasCache: spec.cacheGeneration != nil, values: Self.values(of: given))
+            hasCache: spec.cacheGeneration != nil, values: Self.values(of: given), userHome: home?.home)
     }
 
     /// Warnings about what a project's task will lack; call after the files have been walked.
@@ -210,11 +219,13 @@ package struct RunPlan {
         let staying = uploads.project.flatMap {
             variables?.notices(in: $0, isMentioned: isMentioned)
         }
+        let outside = arguments?.lines ?? []
+        // An old node explains each run whose paths are not sent, and not only the first.
         let first = firstNotices.filter {
-            !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
+            home == nil && !outside.isEmpty || !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
         }
         return first + [home?.modelNotice].compactMap { $0 } + (staying ?? [])
-            + (arguments?.lines ?? [])
+            + outside
     }
 
     private static func software(for choice: SoftwareChoice, _ command: [String], isNamed: Bool)

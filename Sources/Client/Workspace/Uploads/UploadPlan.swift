@@ -96,9 +96,20 @@ package struct UploadPlan: Sendable {
     }
 
     /// Makes paths in the home part of the run.
-    mutating func add(_ paths: HomePaths) {
+    mutating func add(_ paths: HomePaths, for spec: SpecView) throws {
         homePaths = paths.all
-        sources += paths.sources
+        // A checkout's .git goes as the project's does, without logins.
+        var (own, repositories) = (paths.sources, [PackSource]())
+        for (index, source) in own.enumerated() {
+            guard let rules = sources[0].ignoreContext, let place = try? TreePath("\(source.destination)/.git"),
+                let git = RepositoryUpload.source(at: "\(source.path)/.git", to: place, in: rules)
+            else { continue }
+            own[index].omittedPaths = [place]
+            repositories.append(git)
+        }
+        own = try RepositoryUpload.completing(own + repositories)
+        try LocalCheckpoints(for: spec).check(own)
+        sources += own
     }
 
     /// The paths excluded so far from the sent folder, unless another source provides them.
