@@ -57,6 +57,7 @@ nav:
       - Docs/Guides/Environments.md
       - Docs/Guides/Python.md
       - Docs/Guides/Arrays.md
+      - Docs/Guides/Runs.md
       - Docs/Guides/Interactive.md
       - Docs/Guides/Network.md
       - Docs/Guides/Images.md
@@ -100,6 +101,7 @@ nav:
       - Docs/Reference/Python.md
       - Docs/Reference/RemoteAccess.md
       - Docs/Reference/Resources.md
+      - Docs/Reference/Runs.md
       - Docs/Reference/Schedules.md
       - Docs/Reference/Slurm.md
       - Docs/Reference/Tasks.md

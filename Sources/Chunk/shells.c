@@ -72,14 +72,15 @@ static bool runs(pid_t id, const char *const *names) {
     return *names != NULL;
 }
 
+// These pass no signal on: make only cleans up and dies, and time leaves SIGINT to the terminal.
+static const char *const wrappers[] = {"make", "gmake", "time", "flock", "xargs", NULL};
+
 enum reach { reach_none, reach_foreground, reach_all };
 
 // Which children of a process should get a signal that is meant for it.
 static enum reach reach_of(pid_t id, int number) {
     static const char *const shells[] = {"sh", "bash", "dash", "ash", "busybox", "zsh", "ksh", "mksh", "csh", "tcsh", "fish", NULL};
-    static const char *const wrappers[] = {"make", "gmake", "time", "flock", "xargs", NULL};
     struct status status = status_of(id);
-    // These pass no signal on: make only cleans up and dies, and time leaves SIGINT to the terminal.
     if ((number == SIGINT || !has(status.ignored, number)) && runs(id, wrappers)) return reach_all;
     if (has(status.ignored, number)) return reach_none;
     if (!runs(id, shells)) return reach_none;
@@ -131,7 +132,7 @@ static void pass(pid_t id, int number, int depth) {
         if (reach == reach_foreground && has(status.ignored, SIGQUIT)) continue;
         // A filter that died now would break the pipe of the program that is saving.
         ino_t pipe = input_pipe(child);
-        if (pipe != 0 && pipe != input_pipe(id) && !has(status.caught, number)) {
+        if (pipe != 0 && pipe != input_pipe(id) && !has(status.caught, number) && !runs(child, wrappers)) {
             if (holds) track(child, role_filter);
         } else {
             pass(child, number, depth + 1);

@@ -69,6 +69,8 @@ import Testing
         "Client/InstallRecords": "",
         "Client/JobLink": "",
         "Client/Login": "",
+        // Foundation parses the user's own results; `ResultFileTests` gives random text to the rest.
+        "Client/ResultFile": "",
         "Client/StoredCredentials": "",
         "Client/TaskRoutes": "ControlAPI.EventLines",
         "Client/UnknownOption": "",

@@ -49,7 +49,7 @@ import TreeFixtures
                 "GET /v1/tasks/{id}/logs", "GET /v1/tasks/{id}/stats", "GET /v1/tasks/{id}/chunks",
                 "GET /v1/tasks/{id}/chunks/{numbers}/logs", "GET /v1/blobs/{id}",
                 "POST /v1/blobs/read",
-                "GET /v1/tasks/{id}/history",
+                "GET /v1/tasks/{id}/history", "GET /v1/tasks/{id}/rows",
             ]
         ),
         (

@@ -62,6 +62,8 @@ import Testing
         "local_variables":% | ["a="] null | ["a"] ["="]
         "delete":% | true false null | 1
         "local_folder":% | "/a" null | "a" ""
+        "local_commit":% | "0f" "<64*a>" null | "" "A" "main" "<65*a>"
+        "local_changes":% | true false null | 1
         "local_options":% | ["--here"] null | "a"
         "replace_in_words":% | true false null | 1
         "array":{"indices":"1"},"grid":% | ["a=1"] [] null | ["a"] "a=1"
@@ -98,12 +100,14 @@ import Testing
         % | {"names":["z"],"labels":null} {"submitter":""} {"labels":[<1024,"z">]} | {} {"names":[]} {"names":[<1025,"z">]} {"submitter":"<257*z>"}
         POST /v1/tasks/{id}/retry %
         % | {} {"ack":null} {"fresh":true} {"from":"a"} | {"x":1} {"fresh":1} {"from":1}
+        {"changes":%} | null {} {"memory":4194304,"timeout_seconds":null} | {"name":"a"} {"memory":"1G"}
         POST /v1/tasks/{id}/signal {"signal":%}
         % | 1 64 | 0 65 "1" null
         POST /v1/tasks/{id}/exec {"command":%}
         % | ["x",""] ["x"],"user":null ["x"],"environment":["a="] | [] [""] ["x"],"workdir":"a" ["x"],"user":":" ["x"],"environment":["a"]
         POST /v1/tasks/{id}/snapshot {"path":%}
         % | null "" "a/b" "/work/a" | "/etc" "/workers" "a/.." "<256*a>"
+        null,% | "follow":true "inputs":true "inputs":null | "follow":1 "inputs":1
         POST /v1/nodes/{id}/evict %
         % | {"cascade":false} | {} {"cascade":null}
         POST /v1/nodes/{id}/drain %

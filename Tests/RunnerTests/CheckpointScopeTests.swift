@@ -314,7 +314,9 @@ struct CheckpointScopeTests {
             try Files.write(text: "out/ckpt\u{0}5000000000\u{0}/work", to: records + "/settings")
             let folder = try #require(CheckpointFolder(in: attempt.folder.work))
             #expect(folder.isFromRelease3 && !folder.hasLiveSync && folder.interval == .seconds(5))
-            #expect(folder.paths.map(\.description) == ["out/ckpt"] && folder.mountPoint == "/work")
+            #expect(
+                folder.paths.map(\.description) == ["out/ckpt"]
+                    && folder.names.fields == WorkNames(top: "/work").fields)
         }
     }
 

@@ -7,7 +7,8 @@ package struct RetryChanges: Hashable, Sendable {
 
     /// The accepted JSON keys, which are those of a task.
     package static let fieldNames: Set<String> = [
-        "cpus", "memory", "pids", "gpus", "resources", "disk", "shm_size", "constraints", "priority",
+        "cpus", "memory", "pids", "gpus", "resources", "disk", "shm_size", "constraints",
+        "priority",
         "preemptible", "not_before", "timeout_seconds", "grace_seconds",
     ]
 

@@ -71,7 +71,9 @@ extension SpecView {
                 (1...TaskSpec.commitSizeBytesMax).contains($0.utf8.count)
                     && $0.utf8.allSatisfy("0123456789abcdef".utf8.contains)
             },
-            else: { _ in "expected up to \(TaskSpec.commitSizeBytesMax) lower-case hexadecimal digits" })
+            else: { _ in
+                "expected up to \(TaskSpec.commitSizeBytesMax) lower-case hexadecimal digits"
+            })
 
     private static let homePath = OptionType<String, String>.text
         .accepting("maxLength", TaskFiles.pathSizeBytesMax).accepting(pattern: "^[^/]")

@@ -29,7 +29,8 @@ package struct ParentOutputs {
             }
             var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
             if spec.livesAtHome {
-                imported.ancestors = parent.spec.dependencies.filter { $0.upload != nil }.map(\.parent)
+                imported.ancestors = parent.spec.dependencies.filter { $0.upload != nil }.map(
+                    \.parent)
             }
             // Slurm jobs always inherit deletions, since they expect one shared folder.
             if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {

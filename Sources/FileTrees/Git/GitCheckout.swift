@@ -12,7 +12,8 @@ package struct GitCheckout: Equatable, Sendable {
             "--untracked-files=no", "--no-renames", "--ignore-submodules=dirty",
         ]
         guard let git = GitProgram(environment: environment),
-            let lines = try? git.output(of: status, in: Array(folder.utf8)).split(separator: .newline),
+            let lines = try? git.output(of: status, in: Array(folder.utf8)).split(
+                separator: .newline),
             case let heading = "# branch.oid ".utf8,
             let name = lines.first(where: { $0.starts(with: heading) })?.dropFirst(heading.count),
             name.allSatisfy("0123456789abcdef".utf8.contains)

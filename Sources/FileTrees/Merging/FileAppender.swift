@@ -14,7 +14,8 @@ package struct FileAppender {
 
     /// Extends the files that a merge would replace; that merge then finds them identical.
     package static func extend(
-        _ manifest: TreeManifest, from source: some BlobSource, in path: String, options: MergeOptions
+        _ manifest: TreeManifest, from source: some BlobSource, in path: String,
+        options: MergeOptions
     ) throws {
         let destination = MergeDestination(path, options: options)
         var (grown, extents) = ([FileListing.Item](), [Extent]())
@@ -26,7 +27,8 @@ package struct FileAppender {
             defer { extents = [] }
             guard entry.kind == .file, options.subpath.contains(entry.path),
                 options.marks.isMade(entry.path), !options.isExcluded(entry.path),
-                appender.shorterVersion(of: entry, at: destination.localPath(ofFile: entry.path)) != nil
+                appender.shorterVersion(of: entry, at: destination.localPath(ofFile: entry.path))
+                    != nil
             else { return }
             grown.append(FileListing.Item(entry: entry, extents: extents))
         }
@@ -49,7 +51,8 @@ package struct FileAppender {
             defer { offset += UInt64(extent.length) }
             if options.isCanceled() { throw FileTreeError.canceled }
             let presentCount = Int(min(status.sizeBytes - offset, UInt64(extent.length)))
-            if presentCount == extent.length, position < knownCount || has(extent, file, at: offset) {
+            if presentCount == extent.length, position < knownCount || has(extent, file, at: offset)
+            {
                 continue
             }
             let bytes = try reader.content(of: .init(entry: item.entry, extents: [extent]))
@@ -93,7 +96,9 @@ package struct FileAppender {
             failure = .system("write", String(decoding: path, as: UTF8.self))
         }
         // The ledger refuses a file whose times are equal, as they are if the task wrote in this tick.
-        futimens(file.number, FileClock.times(modified: min(entry.modifiedNanoseconds, FileClock.now - 1)))
+        futimens(
+            file.number,
+            FileClock.times(modified: min(entry.modifiedNanoseconds, FileClock.now - 1)))
         let after = file.status ?? before
         options.origins.recordDownload(after, by: options.author)
         if let failure { throw failure }

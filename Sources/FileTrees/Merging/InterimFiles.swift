@@ -99,7 +99,8 @@ package final class InterimFiles {
     ///
     /// An earlier attempt's files are backed up, since no program has chosen to delete them.
     package func withdraw(
-        of writer: Int, missingFrom listing: FileListing, attempt: String?, note: (MergeNote) -> Void
+        of writer: Int, missingFrom listing: FileListing, attempt: String?,
+        note: (MergeNote) -> Void
     ) throws {
         defer { origins.save() }
         let gone = (records[writer] ?? [:]).filter {
@@ -113,7 +114,8 @@ package final class InterimFiles {
             }
             guard writers[local] == writer else { continue }
             writers[local] = nil
-            guard let status = Self.status(of: local), origins.wasDownloaded(status, by: site.author)
+            guard let status = Self.status(of: local),
+                origins.wasDownloaded(status, by: site.author)
             else { continue }
             if let attempt, record.attempt != attempt {
                 note(.withdrawn(Self.text(local), keptIn: try backUp(record).folder))
@@ -146,7 +148,9 @@ package final class InterimFiles {
     }
 
     /// Whether an entry may be written now; first backs up a file that the results would replace too.
-    private func makeRoom(for record: Record, of writer: Int, _ options: MergeOptions) throws -> Bool {
+    private func makeRoom(for record: Record, of writer: Int, _ options: MergeOptions) throws
+        -> Bool
+    {
         let (local, entry) = (record.local, record.item.entry)
         guard let status = Self.status(of: local) else { return true }
         if entry.kind == .folder {
@@ -170,11 +174,14 @@ package final class InterimFiles {
     }
 
     /// Backs up a local file that has not changed since the submission, and makes it the run's own.
-    private func adopt(_ status: FileStatus, for record: Record, _ options: MergeOptions) throws -> Bool {
-        let changed = status.changedNanoseconds + FileClock.resolution(of: status.changedNanoseconds)
+    private func adopt(_ status: FileStatus, for record: Record, _ options: MergeOptions) throws
+        -> Bool
+    {
+        let changed =
+            status.changedNanoseconds + FileClock.resolution(of: status.changedNanoseconds)
         guard
             options.force || changed <= options.unchangedSinceNanoseconds ?? .min
-                || origins.wasDownloaded(status, by: FileOrigins.uploadAuthor)
+                || options.yields(status)
         else { return false }
         let isSpare = origins.isReplaceable(status) && !options.keepsOthers
         let (path, folder) = try backUp(record)
@@ -189,7 +196,8 @@ package final class InterimFiles {
     }
 
     private func write(
-        _ paths: [TreePath], of manifest: TreeManifest, _ source: some BlobSource, into path: String,
+        _ paths: [TreePath], of manifest: TreeManifest, _ source: some BlobSource,
+        into path: String,
         _ options: MergeOptions
     ) throws {
         var wanted: Set<TreePath> = []
@@ -239,10 +247,13 @@ package final class InterimFiles {
     private static func split(_ local: [UInt8]) throws(FileTreeError) -> (OutputFolder, [UInt8]) {
         let start = local.lastIndex(of: .slash).map { $0 + 1 } ?? 0
         let folder = start == 0 ? [.dot] : Array(local[..<start])
-        guard let file = Descriptor.workingDirectory.openFolder(FileName(folder), follows: true) else {
+        guard let file = Descriptor.workingDirectory.openFolder(FileName(folder), follows: true)
+        else {
             throw .system("open the folder", text(folder))
         }
-        return (OutputFolder(file: file, path: .root, localPath: text(folder)), Array(local[start...]))
+        return (
+            OutputFolder(file: file, path: .root, localPath: text(folder)), Array(local[start...])
+        )
     }
 
     private static func status(of local: [UInt8]) -> FileStatus? {

@@ -28,6 +28,8 @@ package struct MergeOptions {
     package var author = ""
     /// The array or task, if it has several trees; `carried` files then yield to other trees'.
     package var group: String?
+    /// The tasks whose files the author started from; its own versions replace their downloads.
+    package var ancestors: [String] = []
     /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
     package var namedPaths: [TreePath] = []
     /// Whether the user has named the link at a real path, so that it may lead out of the destination.
@@ -64,6 +66,12 @@ package struct MergeOptions {
 
     /// Takes the whole tree, and replaces nothing.
     package init() {}
+
+    /// Whether a download wrote a local file that the author has seen: an upload, or an ancestor's result.
+    func yields(_ local: FileStatus) -> Bool {
+        origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
+            || ancestors.contains { origins.wasDownloaded(local, by: $0) }
+    }
 }
 
 /// An entry that was saved beside a conflicting local one; its paths are not escaped.

@@ -99,8 +99,7 @@ final class MergeWriter {
 
     /// Whether a local file or link may be replaced regardless of its ctime.
     private func isSuperseded(_ local: FileStatus) -> Bool {
-        options.force || isFromThisRun(local)
-            || options.origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
+        options.force || isFromThisRun(local) || options.yields(local)
     }
 
     /// Whether a local file came from this task or chunk, or was carried by another chunk.
@@ -476,7 +475,8 @@ final class MergeWriter {
     private func noteWritten(_ status: FileStatus, as entry: TreeEntry) {
         written.insert(status.fingerprint)
         let author = (isCarried(entry) ? options.group : nil) ?? options.author
-        options.origins.recordDownload(status, by: isResult(entry) ? author : FileOrigins.uploadAuthor)
+        options.origins.recordDownload(
+            status, by: isResult(entry) ? author : FileOrigins.uploadAuthor)
     }
 
     // MARK: Conflicts

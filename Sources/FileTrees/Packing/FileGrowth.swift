@@ -14,7 +14,9 @@ struct FileGrowth {
     init(_ source: any BlobSource) { reader = ItemReader(source) }
 
     /// The extents to keep; none unless the file has grown.
-    mutating func extents(of stamp: Stamp, in file: Descriptor, _ entry: TreeEntry, _ status: FileStatus)
+    mutating func extents(
+        of stamp: Stamp, in file: Descriptor, _ entry: TreeEntry, _ status: FileStatus
+    )
         -> [Extent]
     {
         let old = stamp.status

@@ -35,7 +35,8 @@ extension PackOptions {
             let main = entry.database ?? entry
             guard path.contains(entry) || entry.contains(path) || path == main else { return .skip }
             let isFolder = status.kind == .folder
-            let match = [entry, main].compactMap { globs?.decision(on: $0, isFolder: isFolder) }.min()
+            let match = [entry, main].compactMap { globs?.decision(on: $0, isFolder: isFolder) }
+                .min()
             return max(match ?? .include, other?(entry, status) ?? .include)
         }
     }

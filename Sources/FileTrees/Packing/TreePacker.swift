@@ -179,7 +179,9 @@ private final class EntryPacker {
         let keptBytes = kept.reduce(0) { $0 + UInt64($1.length) }
         if keptBytes > 0 { lseek(file.number, off_t(keptBytes), SEEK_SET) }
         var pieces: [Piece] = []
-        let readBytes = try splitter.split(file, sizeBytes: sizeBytes - keptBytes, path: item.localPath) {
+        let readBytes = try splitter.split(
+            file, sizeBytes: sizeBytes - keptBytes, path: item.localPath
+        ) {
             if sizeBytes <= TreeBuilder.packedSizeBytesMax {
                 pieces.append(.packed(Array($0)))
             } else {

@@ -16,6 +16,10 @@ package struct OutputRemark: Hashable, Sendable {
         case missingLocale = "missing_locale"
         /// The kernel refused to start a process or thread, because of the task's limit.
         case processLimit = "process_limit"
+        /// A project's task left new files in the home, where no path was part of the run.
+        case homeFiles = "home_files"
+        /// A project's task left new files in the home's dot folders, such as `.config`.
+        case homeSettings = "home_settings"
 
         /// The cause's stored one-letter code.
         var letter: Character {
@@ -27,6 +31,8 @@ package struct OutputRemark: Hashable, Sendable {
             case .deletedInputs: "d"
             case .missingLocale: "l"
             case .processLimit: "p"
+            case .homeFiles: "h"
+            case .homeSettings: "c"
             }
         }
     }
@@ -55,6 +61,9 @@ package struct OutputRemark: Hashable, Sendable {
         case .strayFiles:
             "new files outside \(TaskFiles.directory) were discarded\(paths); write results "
                 + "inside the folder that is sent"
+        case .homeFiles, .homeSettings:
+            "new files in the home were discarded\(paths); to get such files, name their folder "
+                + "with --home-path"
         case .noResult: "no new or changed file matches --download\(paths)"
         case .deletedInputs:
             "files that were sent were deleted\(paths); copying the results home removes them "

@@ -131,7 +131,10 @@ struct ContainerWork {
         let plan = try plan.mountingWork(paths.work, for: plan.spec, staged: staged)
         try bundles.checkProgram(plan)
         try paths.work.finish(plan)
-        if !plan.spec.localPaths.isEmpty { try Files.write([], to: paths.hereMark) }
+        if !plan.spec.localPaths.isEmpty {
+            // The mark has the path of the submitter's home, if the task has that.
+            try Files.write(text: plan.home.folder.map(Files.path) ?? "", to: paths.hereMark)
+        }
         if plan.spec.deletesLocally { try Files.write([], to: paths.deleteMark) }
         return plan
     }

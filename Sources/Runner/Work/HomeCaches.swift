@@ -24,7 +24,7 @@ final class HomeCaches: Sendable {
 
     private let dataDirectory: String
     private let budgetBytes: UInt64
-    /// The known sizes, by folder name. Its lock also orders uses and removals.
+    /// The known sizes, by folder name; this lock also orders uses and removals.
     private let sizes = Mutex<[String: Size]>([:])
 
     init(dataDirectory: String, budgetBytes: UInt64?) {

@@ -131,7 +131,9 @@ struct ImportUnpacker {
             let deleted = try OutputMarks(tree, from: blobs.reader(of: tree)).deleted
             paths.formUnion(deleted.filter(wanted.contains))
         }
-        for ancestor in imported.ancestors ?? [] { superseded[ancestor, default: []].formUnion(paths) }
+        for ancestor in imported.ancestors ?? [] {
+            superseded[ancestor, default: []].formUnion(paths)
+        }
     }
 
     /// The paths that one output part carried over from its inputs, while another part wrote them.

@@ -8,6 +8,8 @@ struct OutputRemarks {
 
     /// How many entries are looked at in the search for files outside `/work`.
     private static let searchedCountMax = 10_000
+    /// How many of a home's dot folders are searched.
+    private static let dotFoldersMax = 64
     /// Top-level system folders, which are not searched for stray output files.
     private static let systemFolders: Set = [
         "bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "proc", "run", "sbin", "sys", "tmp",
@@ -39,6 +41,11 @@ struct OutputRemarks {
         if let files = strayFiles(isHere: isHere).text {
             remarks.append(OutputRemark(.strayFiles, detail: files))
         }
+        let home = homeFiles()
+        if let files = home.plain.text { remarks.append(OutputRemark(.homeFiles, detail: files)) }
+        if let files = home.settings.text {
+            remarks.append(OutputRemark(.homeSettings, detail: files))
+        }
         if let locale = Files.read(paths.missingLocaleFile) {
             var tally = PathTally()
             tally.add(locale)
@@ -57,7 +64,7 @@ struct OutputRemarks {
         var files = PathTally()
         if isHere {
             addFiles(in: "\(paths.layer)/upper", shownAt: "", to: &files) {
-                Self.systemFolders.contains($0)
+                [home] in Self.systemFolders.contains($0) || "/\($0)" == home
             }
         }
         for layer in Files.names(in: paths.softwareLayers).sorted().map({
@@ -69,6 +76,36 @@ struct OutputRemarks {
             }
         }
         return files
+    }
+
+    /// The path of the submitter's home, if the task has that.
+    private var home: String? { Files.text(paths.hereMark).flatMap { $0.isEmpty ? nil : $0 } }
+
+    /// The discarded files in a project's home: in its dot folders, but for the cache, and elsewhere.
+    private func homeFiles() -> (plain: PathTally, settings: PathTally) {
+        var (plain, settings) = (PathTally(), PathTally())
+        guard let home else { return (plain, settings) }
+        // With named paths the home lies in `/work`, and its plain files are among the outputs.
+        let named = paths.work.homePaths?.map { "\($0)".dropFirst(TaskFiles.homeFolder.count + 1) }
+        let base = named == nil ? "\(paths.layer)/upper" : paths.work.root
+        let way = Files.components(named == nil ? home : TaskFiles.homeFolder)
+        // The task may have put a link on the way.
+        guard
+            way.indices.allSatisfy({
+                Files.status(base + Files.path(way[...$0]))?.isDirectory == true
+            })
+        else { return (plain, settings) }
+        let top = base + Files.path(way)
+        if named == nil { addFiles(in: top, shownAt: "~", to: &plain) { _ in false } }
+        for name in Files.names(in: top).sorted().filter({ $0.hasPrefix(".") }).prefix(
+            Self.dotFoldersMax)
+        where name != ".cache" && named?.contains(name[...]) != true {
+            addFiles(in: "\(top)/\(name)", shownAt: "~/\(name)", to: &settings) { path in
+                named?.contains { "\(name)/\(path)" == $0 || "\(name)/\(path)".hasPrefix("\($0)-") }
+                    == true
+            }
+        }
+        return (plain, settings)
     }
 
     /// Adds the non-empty files below a folder; empty ones may be mount points.

@@ -268,7 +268,9 @@ struct WorkFolder: Sendable {
                 !homePaths.contains(where: { $0.contains(path) || $0 == path.database })
             {
                 // Settings and caches are dropped. Other files are kept for `cp`, though they were not named.
-                if status.kind == .folder, homePaths.contains(where: path.contains) { return .descend }
+                if status.kind == .folder, homePaths.contains(where: path.contains) {
+                    return .descend
+                }
                 if path.bytes.dropFirst().contains("/.".utf8) { return .skip }
                 if status.kind == .folder { return max(.descend, other?(path, status) ?? .include) }
             }

@@ -57,21 +57,36 @@ struct AtHomeTests {
     }
 
     private func play(_ checks: [String], on cluster: TestCluster) async throws {
+        try await cluster.play(checks, of: ["Home"])
+    }
+}
+
+extension TestCluster {
+    /// Runs functions of the files `Tests/Scenarios/NAME/checks`, each in a new home with a project.
+    func play(
+        _ checks: [String], of scenarios: [String], as label: String = "",
+        _ variables: [String: String] = [:]
+    ) async throws {
         // A rootless node's user may not be able to read the checkout.
-        let scripts = cluster.folder.appendingPathComponent("scripts")
-        try FileManager.default.copyItem(
-            atPath: Checkout.path("Tests/Scenarios/Home"), toPath: scripts.path)
+        let scripts = folder.appendingPathComponent("scripts\(label)")
+        try FileManager.default.createDirectory(at: scripts, withIntermediateDirectories: true)
+        for name in scenarios {
+            try FileManager.default.copyItem(
+                atPath: Checkout.path("Tests/Scenarios/\(name)"), toPath: "\(scripts.path)/\(name)")
+        }
+        let start = scenarios.map { ". \(scripts.path)/\($0)/checks" }.joined(separator: "; ")
+        let settings = variables.map { "export \($0)='\($1)'; " }.joined()
         for check in checks {
             let shell = UserShell(
-                folder: cluster.folder.appendingPathComponent(check), node: cluster.nodes[0],
+                folder: folder.appendingPathComponent(check + label), node: nodes[0],
                 variables: [
-                    "PROGRAMS": "\(scripts.path)/programs",
-                    "MAGPIE_TEST_DATA": cluster.nodes[0].dataDirectory.path,
+                    "PROGRAMS": "\(scripts.path)/Home/programs",
+                    "MAGPIE_TEST_DATA": nodes[0].dataDirectory.path,
                 ])
             do {
-                try await shell.run(". \(scripts.path)/checks; settle; \(check)")
+                try await shell.run("\(start); settle; \(settings)\(check)")
             } catch {
-                Issue.record("\(check): \(error)")
+                Issue.record("\(settings)\(check): \(error)")
             }
         }
     }

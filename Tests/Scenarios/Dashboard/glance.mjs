@@ -37,6 +37,12 @@ export async function isTrueAtAGlance(page, { api, submit, reaches, program }, i
     await page.go(`tasks/${id}`);
     await page.shows("[aria-label=Files]", "left no new or changed files.");
   });
+  await step("a sweep's page shows each member's values as text, with its last line", async () => {
+    const id = await submit("sweep", 'echo "score $lr"', { array: { indices: "1-2" }, grid: ["lr=0.10,<b>x"] });
+    await reaches(id, "complete");
+    await page.go(`tasks/${id}`);
+    await page.shows("[aria-label=Values]", /Member lr State .*1 0\.10 complete .*score 0\.10 2 <b>x complete .*score <b>x/);
+  });
   await step("the count of failures has those of a running array, and leads to it", async () => {
     await page.go("tasks");
     await page.shows(".task-list", /running limping .*2 failed/);

@@ -14,7 +14,9 @@ extension ServerError {
     var isNoInput: Bool { subcode == ErrorBody.noInput || code == .conflict && wasWorded(.noInput) }
 
     /// Whether the node does not know a field at the top of a request.
-    func lacksField(_ name: String) -> Bool { ReleasedError.unknownRequestField(name).isSaid(by: message) }
+    func lacksField(_ name: String) -> Bool {
+        ReleasedError.unknownRequestField(name).isSaid(by: message)
+    }
 
     /// The feature that the node is too old for, if it rejected a submission's field.
     var lackedFeature: String? {

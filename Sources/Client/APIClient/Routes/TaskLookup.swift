@@ -104,7 +104,9 @@ extension Connection {
             named.announce()
             return MemberID(array: named.id, index: index).description
         }
-        let ids = ([named.id] + earlier.reversed()).map { MemberID(array: $0, index: index).description }
+        let ids = ([named.id] + earlier.reversed()).map {
+            MemberID(array: $0, index: index).description
+        }
         for id in ids where try await task(ifKept: id) != nil { return id }
         return ids[0]
     }

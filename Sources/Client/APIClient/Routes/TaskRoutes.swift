@@ -82,7 +82,9 @@ extension Connection {
     }
 
     /// Snapshots the outputs so far of a running task, member or rank, at the cost of what has changed.
-    package func outputsSoFar(of id: String, rank: Int?, below path: String?) async throws -> TreeView {
+    package func outputsSoFar(of id: String, rank: Int?, below path: String?) async throws
+        -> TreeView
+    {
         let route = APIPaths.path("\(APIPaths.task(id))/snapshot", rank: rank)
         return try await call(
             .POST, route, SnapshotRequest(path: path, follow: true), timeout: BlobAPI.treeWait)

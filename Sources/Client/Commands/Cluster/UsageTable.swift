@@ -68,7 +68,7 @@ struct UsageTable {
             return [usage.submitter ?? ""] + figures
                 + ["\(usage.estimatedAttempts)", "\(usage.missingAttempts)"]
         }
-        return ([header] + records).map(CSV.record).joined()
+        return ([header] + records).map { CSV.record($0) }.joined()
     }
 
     /// Why the figures are not exact, or cover less than was asked for.

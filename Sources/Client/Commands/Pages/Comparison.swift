@@ -64,11 +64,15 @@ struct Comparison {
 
     /// Sorts by a column, numbers first and empty cells last; returns whether there is such a column.
     mutating func sort(by key: String, isReversed: Bool) -> Bool {
-        let loose = columns.first { [$0.key, $0.title].contains { $0?.lowercased() == key.lowercased() } }
+        let loose = columns.first {
+            [$0.key, $0.title].contains { $0?.lowercased() == key.lowercased() }
+        }
         guard let column = columns.first(where: { $0.key == key }) ?? loose else { return false }
         let keyed = rows.map { row -> (kind: Int, number: Double, text: String, row: Row) in
             let text = column.text(row)
-            guard let number = ResultFile.value(of: text) else { return (text.isEmpty ? 3 : 1, 0, text, row) }
+            guard let number = ResultFile.value(of: text) else {
+                return (text.isEmpty ? 3 : 1, 0, text, row)
+            }
             return number.isNaN ? (2, 0, "", row) : (0, number, "", row)
         }
         rows = keyed.sorted { left, right in
@@ -82,7 +86,9 @@ struct Comparison {
     /// The table; on a terminal, its last column is cut to fit.
     func lines(columns width: Int?) -> [String] {
         var table = Table(header: columns.map { $0.title ?? $0.key })
-        table.rows += rows.map { row in columns.map { ($0.shown?(row) ?? $0.text(row)).nonEmpty ?? "-" } }
+        table.rows += rows.map { row in
+            columns.map { ($0.shown?(row) ?? $0.text(row)).nonEmpty ?? "-" }
+        }
         let lines = table.lines
         guard let width, let heading = lines.first else { return lines }
         return lines.map { Screen.cut($0, to: max(width, heading.count + Self.lineColumnsMin)) }
@@ -98,12 +104,16 @@ struct Comparison {
     /// The rows for `-o json`.
     var records: [some Encodable] {
         rows.map { row in
-            let results = columns.filter(\.isResult).map { ($0.key, $0.text(row)) }.filter { !$0.1.isEmpty }
+            let results = columns.filter(\.isResult).map { ($0.key, $0.text(row)) }.filter {
+                !$0.1.isEmpty
+            }
             return Record(
                 id: row.id, name: row.task.name, member: row.view.index,
                 values: Dictionary(row.values.map { ($0, $1) }) { $1 }, state: row.view.state,
-                exitCode: row.view.exitCode, seconds: row.view.seconds, memoryPeak: row.view.memoryPeak,
-                lastLine: row.view.lastLine, results: Dictionary(results.map { ($0, Number(text: $1)) }) { $1 })
+                exitCode: row.view.exitCode, seconds: row.view.seconds,
+                memoryPeak: row.view.memoryPeak,
+                lastLine: row.view.lastLine,
+                results: Dictionary(results.map { ($0, Number(text: $1)) }) { $1 })
         }
     }
 
@@ -133,7 +143,10 @@ struct Comparison {
         return clauses.nonEmpty.map { "\(subject): \($0.joined(separator: "; "))\(more)" }
     }
 
-    private var isOneArray: Bool { rows.first?.view.index != nil && rows.first?.task.id == rows.last?.task.id && Set(rows.map(\.task.id)).count == 1 }
+    private var isOneArray: Bool {
+        rows.first?.view.index != nil && rows.first?.task.id == rows.last?.task.id
+            && Set(rows.map(\.task.id)).count == 1
+    }
 
     private func label(of row: Row) -> String {
         columns.first.map { $0.shown?(row) ?? $0.text(row) } ?? row.id
@@ -141,10 +154,13 @@ struct Comparison {
 
     /// The columns that tell the rows apart, besides their values.
     private var identity: [Column] {
-        guard !isOneArray else { return [Column(key: "member", title: "MEMBER") { "\($0.view.index ?? 0)" }] }
+        guard !isOneArray else {
+            return [Column(key: "member", title: "MEMBER") { "\($0.view.index ?? 0)" }]
+        }
         var task = Column(key: "task", title: "TASK") { $0.id }
         task.shown = { row in
-            CompactTaskTable.shortID(MemberID(row.id)?.array ?? row.id) + (row.view.index.map { "_\($0)" } ?? "")
+            CompactTaskTable.shortID(MemberID(row.id)?.array ?? row.id)
+                + (row.view.index.map { "_\($0)" } ?? "")
         }
         let others = [
             Column(key: "name", title: "NAME") { $0.task.name ?? "" },
@@ -155,15 +171,21 @@ struct Comparison {
     }
 
     private static var measures: [Column] {
-        var seconds = Column(key: "seconds", title: "TIME") { $0.view.seconds.map { "\($0)" } ?? "" }
+        var seconds = Column(key: "seconds", title: "TIME") {
+            $0.view.seconds.map { "\($0)" } ?? ""
+        }
         seconds.shown = { $0.view.seconds.map { DurationText.precise(.seconds($0)) } }
-        var memory = Column(key: "memory_peak", title: "MEMORY") { $0.view.memoryPeak.map { "\($0)" } ?? "" }
+        var memory = Column(key: "memory_peak", title: "MEMORY") {
+            $0.view.memoryPeak.map { "\($0)" } ?? ""
+        }
         memory.shown = { $0.view.memoryPeak.map(UsageText.bytes) }
         return [Column(key: "state", title: "STATE") { $0.view.state.name }, seconds, memory]
     }
 
     private func results(of file: Int) -> [Column] {
-        func fields(_ row: Row) -> [ResultFile.Field] { (try? row.readings[file].get().fields) ?? [] }
+        func fields(_ row: Row) -> [ResultFile.Field] {
+            (try? row.readings[file].get().fields) ?? []
+        }
         return rows.flatMap { fields($0).map(\.name) }.distinct.map { name in
             func text(_ row: Row) -> String { fields(row).first { $0.name == name }?.text ?? "" }
             return Column(key: name, text: text, shown: { Self.rounded(text($0)) }, isResult: true)
@@ -172,7 +194,9 @@ struct Comparison {
 
     /// A long fraction with six significant digits.
     private static func rounded(_ text: String) -> String {
-        guard text.count > 9, Int(text) == nil, let number = ResultFile.value(of: text) else { return text }
+        guard text.count > 9, Int(text) == nil, let number = ResultFile.value(of: text) else {
+            return text
+        }
         return String(format: "%.6g", number)
     }
 
@@ -203,7 +227,9 @@ struct Comparison {
         func encode(to encoder: any Encoder) throws {
             var container = encoder.singleValueContainer()
             if let whole = Int64(text) { return try container.encode(whole) }
-            guard let value = ResultFile.value(of: text), value.isFinite else { return try container.encode(text) }
+            guard let value = ResultFile.value(of: text), value.isFinite else {
+                return try container.encode(text)
+            }
             try container.encode(value)
         }
     }
@@ -211,5 +237,7 @@ struct Comparison {
 
 extension SpecView {
     /// The short name of the commit, with a `+` if there were changes.
-    var commitText: String? { localCommit.map { $0.prefix(12) + (localChanges == true ? "+" : "") } }
+    var commitText: String? {
+        localCommit.map { $0.prefix(12) + (localChanges == true ? "+" : "") }
+    }
 }

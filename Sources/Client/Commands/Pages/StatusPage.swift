@@ -233,7 +233,10 @@ struct StatusPage {
                 canCopy ? command("cp", "\(shortID):") + (isFromHere ? "" : " results/") : nil
             ),
         ]
-        let changes = task.spec?.localChanges == true ? "with changes; for the code, see 'client cp --inputs'" : "with no change to tracked files"
+        let changes =
+            task.spec?.localChanges == true
+            ? "with changes; for the code, see 'client cp --inputs'"
+            : "with no change to tracked files"
         let sent: [Field] = [
             ("Commit", task.spec?.localCommit.map { "\($0.prefix(12)), \(changes)" }),
             ("Files sent", files.inputs.map(UsageText.size)),

@@ -68,10 +68,13 @@ struct FileArguments: ParsableArguments {
             download.typed("--download") + with.typed("--with") + checkpoint.typed("--checkpoint")
         let download = download.map { project?.place(of: $0, isPattern: true) ?? $0 }
         request.typedOptions += homePath.typed("--home-path")
-        request.files.homePaths = homePath.map { $0.isAbsolutePath ? $0 : LocalPath($0).destination }
+        request.files.homePaths = homePath.map {
+            $0.isAbsolutePath ? $0 : LocalPath($0).destination
+        }
         let checkpoint = checkpoint.map { word in
             guard let place = project?.place(of: word) else { return word }
-            guard place == word, word.isAbsolutePath, case let own = TaskCopy.place(of: word), own != word
+            guard place == word, word.isAbsolutePath, case let own = TaskCopy.place(of: word),
+                own != word
             else { return place }
             request.files.homePaths.append(word)
             return own

@@ -83,7 +83,8 @@ struct RunCommand: SubmittingCommand {
     var follow = false
     @Option(
         help: ArgumentHelp(
-            "Bring each member's files to its own folder in this one, named by its values.", valueName: "dir"))
+            "Bring each member's files to its own folder in this one, named by its values.",
+            valueName: "dir"))
     var apart: String?
     @Option(help: .pull)
     var pull: PullPolicy?

@@ -46,7 +46,9 @@ struct CompareCommand: AsyncParsableCommand {
     @OptionGroup var targets: TaskTargets
 
     func validate() throws {
-        guard sort != nil || !reverse else { throw ValidationError("--reverse needs --sort COLUMN.") }
+        guard sort != nil || !reverse else {
+            throw ValidationError("--reverse needs --sort COLUMN.")
+        }
         guard !read.contains("") else { throw ValidationError("--read needs a file's name.") }
     }
 
@@ -54,7 +56,9 @@ struct CompareCommand: AsyncParsableCommand {
         let connection = try common.connection
         let tasks = try await targets.selector.runs(or: targets.ids, connection)
         guard tasks.reduce(0, { $0 + ($1.array?.members ?? 1) }) <= Self.rowCountMax else {
-            throw ClientFailure("compare takes at most \(Self.rowCountMax) rows; name fewer arrays, or single members")
+            throw ClientFailure(
+                "compare takes at most \(Self.rowCountMax) rows; name fewer arrays, or single members"
+            )
         }
         var rows: [Comparison.Row] = []
         for task in tasks { rows += try await self.rows(of: task, connection) }
@@ -74,25 +78,31 @@ struct CompareCommand: AsyncParsableCommand {
                 + keys.prefix(30).listed(of: keys.count))
     }
 
-    private func rows(of named: TaskView, _ connection: Connection) async throws -> [Comparison.Row] {
+    private func rows(of named: TaskView, _ connection: Connection) async throws -> [Comparison.Row]
+    {
         var task = named
         if let member = named.member { task = try await connection.task(member.array) }
         var found: [UInt32?: (id: String, view: RowView)] = [:]
-        for earlier in named.array?.retryOf ?? [] where try await connection.task(ifKept: earlier) != nil {
+        for earlier in named.array?.retryOf ?? []
+        where try await connection.task(ifKept: earlier) != nil {
             for row in try await connection.rows(of: earlier) { found[row.index] = (earlier, row) }
         }
         for row in try await connection.rows(of: named.id) { found[row.index] = (task.id, row) }
         let rows = found.values.sorted { $0.view.index ?? 0 < $1.view.index ?? 0 }
         let paths = try read.map { try place(of: $0, in: task) }
-        let readings = try await ResultReader(paths, of: task, rows: rows.map(\.view), BlobAPI(connection)).read()
+        let readings = try await ResultReader(
+            paths, of: task, rows: rows.map(\.view), BlobAPI(connection)
+        ).read()
         let names = (try? task.spec?.checkedGrid())?.names ?? []
         let labels = named.array == nil && named.member == nil ? task.labels ?? [] : []
         return zip(rows, readings).map { row, readings in
             let values =
-                zip(names, row.view.values ?? []).map { ($0, $1) } + (row.view.entry.map { [("entry", $0)] } ?? [])
+                zip(names, row.view.values ?? []).map { ($0, $1) }
+                + (row.view.entry.map { [("entry", $0)] } ?? [])
                 + labels.compactMap { $0.keyAndValue.map { ($0, $1) } }
             return Comparison.Row(
-                task: task, id: row.id + (row.view.index.map { "_\($0)" } ?? ""), view: row.view, values: values,
+                task: task, id: row.id + (row.view.index.map { "_\($0)" } ?? ""), view: row.view,
+                values: values,
                 readings: readings)
         }
     }
@@ -100,7 +110,9 @@ struct CompareCommand: AsyncParsableCommand {
     /// A file's path in `/work`; in the task's own project, a relative one starts at the current folder.
     private func place(of file: String, in task: TaskView) throws -> String {
         let project = try? Project.find()
-        let own = project?.top == task.spec?.resultFolder ? project?.place(of: file, isPattern: true) : nil
+        let own =
+            project?.top == task.spec?.resultFolder
+            ? project?.place(of: file, isPattern: true) : nil
         let path = TaskCopy.place(of: own ?? file)
         do {
             return try TreePath(path).description

@@ -59,7 +59,8 @@ struct CopyCommand: AsyncParsableCommand {
             "Copy each member, or each task, to its own folder in this one, in place of a destination.",
             valueName: "dir"))
     var apart: String?
-    @Flag(help: "Copy the files that were sent with the task, as they were then.") var inputs = false
+    @Flag(help: "Copy the files that were sent with the task, as they were then.") var inputs =
+        false
     @OptionGroup var selector: TaskSelector
     @OptionGroup var rank: RankOption
     @Option(
@@ -96,9 +97,12 @@ struct CopyCommand: AsyncParsableCommand {
         let isOlder = from != nil || attempt != nil
         let faults: KeyValuePairs = [
             "--apart names the destination; omit the other one.":
-                apart != nil && (destination != nil || selector.isGiven && source.map { $0.first != ":" } == true),
+                apart != nil
+                && (destination != nil
+                    || selector.isGiven && source.map { $0.first != ":" } == true),
             "--apart needs a folder.": apart == "-",
-            "--follow copies to a folder; for a growing file, follow it there with tail -f.": follow && target == "-",
+            "--follow copies to a folder; for a growing file, follow it there with tail -f.": follow
+                && target == "-",
             "--follow copies the newest files of all ranks; omit --from, --attempt, --rank and --inputs.":
                 follow && (isOlder || inputs || rank.number != nil),
             "--inputs are the same for every attempt and rank; omit --from, --attempt and --rank.":
@@ -130,13 +134,16 @@ struct CopyCommand: AsyncParsableCommand {
     /// The task and the path that `source` names; the task is empty with a selector.
     func parts() throws -> (task: String, path: String) {
         guard let source = source ?? (selector.isGiven ? ":" : nil) else {
-            throw ValidationError("Specify a task as TASK:[PATH], or by --name, --label, --mine or --submitter.")
+            throw ValidationError(
+                "Specify a task as TASK:[PATH], or by --name, --label, --mine or --submitter.")
         }
         if selector.isGiven, source.first != ":", split(source) != nil || destination != nil {
             throw ValidationError(
-                "With --name, --label, --mine or --submitter, name no task; write :PATH for a path.")
+                "With --name, --label, --mine or --submitter, name no task; write :PATH for a path."
+            )
         }
-        let selected = selector.isGiven ? ("", source.first == ":" ? String(source.dropFirst()) : "") : nil
+        let selected =
+            selector.isGiven ? ("", source.first == ":" ? String(source.dropFirst()) : "") : nil
         guard let (task, typed) = selected ?? split(source) else {
             throw ValidationError(
                 destination.flatMap(split) != nil
@@ -167,10 +174,13 @@ struct CopyCommand: AsyncParsableCommand {
         }
         guard selector.isGiven else { return try await copy(name, path, node) }
         let tasks = try await selector.runs(or: [], node).filter { $0.spec?.files != nil }
-        guard !tasks.isEmpty else { throw ClientFailure("none of those tasks has files that you may copy") }
+        guard !tasks.isEmpty else {
+            throw ClientFailure("none of those tasks has files that you may copy")
+        }
         let open = follow ? tasks.filter { !$0.isTerminal } : []
         guard open.count <= Self.followedMax else {
-            throw ClientFailure("--follow takes \(Self.followedMax) tasks at once; submit more as one array")
+            throw ClientFailure(
+                "--follow takes \(Self.followedMax) tasks at once; submit more as one array")
         }
         var codes: [Int32] = []
         for task in tasks where !open.contains(task) && codes.allSatisfy({ $0 < 128 }) {

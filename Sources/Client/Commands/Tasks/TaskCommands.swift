@@ -80,8 +80,11 @@ struct LogsCommand: AsyncParsableCommand {
 
     /// Says where to find the output that an array's log does not have yet.
     private func noteRunningMembers(of array: TaskView, _ connection: Connection) async {
-        guard !array.isTerminal, let counts = array.array?.counts, counts[.running] > 0 else { return }
-        let running = try? await connection.runningChunks(limit: 10_000).firstMembers(of: [array.id])
+        guard !array.isTerminal, let counts = array.array?.counts, counts[.running] > 0 else {
+            return
+        }
+        let running = try? await connection.runningChunks(limit: 10_000).firstMembers(of: [array.id]
+        )
         let word = id == array.name ? id : CompactTaskTable.shortID(array.id)
         Output.notice(
             "the output of a running member comes here when it has ended; to see it now, run: client logs -f "
@@ -208,7 +211,8 @@ struct WaitCommand: AsyncParsableCommand {
             let end = try await ends.end(of: task)
             Output.line(tasks.count > 1 ? "\(task) \(end.state)" : end.state.name)
             let advice = await RetryAdvice(for: end, connection)
-            let own = TaskEnd.code(ofAwaited: end, name: tasks.count > 1 ? task : nil, advice: advice)
+            let own = TaskEnd.code(
+                ofAwaited: end, name: tasks.count > 1 ? task : nil, advice: advice)
             if code == 0 {
                 code = own
                 await OutputTail.show(for: end, connection)

@@ -28,7 +28,9 @@ struct AttachedRun {
         let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
         let liveSync = submission.liveSync(of: task)
         var files = liveSync?.ending ?? submission.fileReturn
-        let follower = submission.follows ? files.follower(of: task) : nil
+        var whole = task
+        whole.spec = task.spec ?? submission.request.spec
+        let follower = submission.follows ? files.follower(of: whole) : nil
         let following = Task { [task] in
             await liveSync?.follow(task.id)
             await follower?.follow()
@@ -49,7 +51,8 @@ struct AttachedRun {
         interrupts.stop()
         typing?.end(of: ending.task)
         var fileCode: Int32?
-        if let ended = ending.task {
+        if var ended = ending.task {
+            ended.spec = ended.spec ?? submission.request.spec
             FileNotices.show(ended, isAttached: true)
             checkpoints.show(of: ended)
             fileCode = await returnFiles(of: ended, files, liveSync)
@@ -75,7 +78,9 @@ struct AttachedRun {
     }
 
     /// Downloads the task's files; returns an exit code if that fails.
-    private func returnFiles(of ended: TaskView, _ files: FileReturn, _ liveSync: LiveSync?) async -> Int32? {
+    private func returnFiles(of ended: TaskView, _ files: FileReturn, _ liveSync: LiveSync?) async
+        -> Int32?
+    {
         let code = await liveSync?.finish(ended)
         return await files.run(for: ended) ?? code
     }
@@ -91,7 +96,9 @@ struct AttachedRun {
     }
 
     /// Stops the task if its output cannot be written, and still fetches its files.
-    private func failure(after error: any Error, _ files: FileReturn, _ liveSync: LiveSync?) async -> any Error {
+    private func failure(after error: any Error, _ files: FileReturn, _ liveSync: LiveSync?) async
+        -> any Error
+    {
         // Check for a closed terminal, which may have caused this error.
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()

@@ -35,8 +35,11 @@ package struct RetryAdvice {
 
     /// The hint for a task that is no array; `nil` unless a limit has ended it.
     package func line(for task: TaskView) -> String? {
-        let more = [memoryBytes.map { _ in "memory" }, timeoutSeconds.map { _ in "time" }].compactMap { $0 }
-        return more.nonEmpty.map { "to run it again with more \($0.joined(separator: " and ")): \(command(for: task))" }
+        let more = [memoryBytes.map { _ in "memory" }, timeoutSeconds.map { _ in "time" }]
+            .compactMap { $0 }
+        return more.nonEmpty.map {
+            "to run it again with more \($0.joined(separator: " and ")): \(command(for: task))"
+        }
     }
 
     private mutating func note(_ task: TaskView) {
@@ -47,12 +50,14 @@ package struct RetryAdvice {
             memoryBytes = spec.memory.map { 2 * min($0, .max / 2) }
         } else if let peak = task.usage?.memoryPeak, peak > spec.memory ?? 0 {
             // Without a limit it needs a reservation: the next power of two above what it had reached.
-            memoryBytes = max(memoryBytes ?? 0, 1 << (UInt64.bitWidth - (peak + peak / 4).leadingZeroBitCount))
+            memoryBytes = max(
+                memoryBytes ?? 0, 1 << (UInt64.bitWidth - (peak + peak / 4).leadingZeroBitCount))
         }
     }
 
     private static func text(seconds: Double) -> String {
         let whole = Int(seconds.rounded(.up))
-        return whole % 3_600 == 0 ? "\(whole / 3_600)h" : whole % 60 == 0 ? "\(whole / 60)m" : "\(whole)s"
+        return whole % 3_600 == 0
+            ? "\(whole / 3_600)h" : whole % 60 == 0 ? "\(whole / 60)m" : "\(whole)s"
     }
 }

@@ -22,12 +22,15 @@ package enum TaskEnd {
     }
 
     /// A finished task's exit code; also prints its details, with `name` if there are several.
-    static func code(of task: TaskView, name: String? = nil, advice: RetryAdvice = RetryAdvice()) -> Int32 {
+    static func code(of task: TaskView, name: String? = nil, advice: RetryAdvice = RetryAdvice())
+        -> Int32
+    {
         let subject = name.map { "task \($0)" } ?? "the task"
         if let array = task.array, task.state != .complete {
             let subject = name.map { "array \($0)" } ?? "the array"
             for line in ArrayText.summary(of: task, array, subject: subject) { Output.notice(line) }
-            Output.notice("to run the members that are not complete again: \(advice.command(for: task))")
+            Output.notice(
+                "to run the members that are not complete again: \(advice.command(for: task))")
         } else if let words = words(on: task) {
             Output.notice("\(subject) \(words)")
             Output.notice(advice.line(for: task))
@@ -50,7 +53,9 @@ package enum TaskEnd {
     }
 
     /// The task's exit code, with 125 in place of 0 if output is missing.
-    static func code(of task: TaskView, lacksOutput: Bool, advice: RetryAdvice = RetryAdvice()) -> Int32 {
+    static func code(of task: TaskView, lacksOutput: Bool, advice: RetryAdvice = RetryAdvice())
+        -> Int32
+    {
         let code = code(of: task, advice: advice)
         guard lacksOutput else { return code }
         Output.notice(
@@ -62,7 +67,8 @@ package enum TaskEnd {
     /// The exit code that `client run` would return for a finished task; also prints the details.
     ///
     /// `name` is the task's ID, if there are several.
-    package static func code(ofAwaited task: TaskView, name: String?, advice: RetryAdvice) -> Int32 {
+    package static func code(ofAwaited task: TaskView, name: String?, advice: RetryAdvice) -> Int32
+    {
         FileNotices.show(task, of: name)
         let code = code(of: task, name: name, advice: advice)
         if task.ranks != nil, task.spec?.files != nil {

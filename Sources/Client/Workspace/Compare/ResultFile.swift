@@ -58,7 +58,8 @@ package struct ResultFile: Equatable, Sendable {
         if value(of: text) != nil { return text }
         let dotted = text.replacing(",", with: ".")
         let sides = text.drop { "+-".contains($0) }.split(separator: ",")
-        let mayBeGrouped = sides.count == 2 && sides[0].count <= 3 && sides[0].first != "0" && sides[1].count == 3
+        let mayBeGrouped =
+            sides.count == 2 && sides[0].count <= 3 && sides[0].first != "0" && sides[1].count == 3
         if value(of: dotted) != nil, hasDecimalComma || !mayBeGrouped { return dotted }
         return text.contains(where: \.isNumber) && !text.contains(where: \.isLetter) ? text : nil
     }
@@ -74,11 +75,14 @@ package struct ResultFile: Equatable, Sendable {
     }
 
     /// The whole text as JSON, or else the last of its JSON lines.
-    private static func record(in lines: [String], isGrowing: Bool) throws(InvalidInput) -> JSONValue {
+    private static func record(in lines: [String], isGrowing: Bool) throws(InvalidInput)
+        -> JSONValue
+    {
         if let whole = JSONValue(lines.joined(separator: "\n")) { return whole }
         let records = lines.filter { !$0.allSatisfy(\.isWhitespace) }
         guard records.first.flatMap(JSONValue.init) != nil,
-            let last = records.suffix(isGrowing ? 2 : 1).reversed().lazy.compactMap(JSONValue.init).first
+            let last = records.suffix(isGrowing ? 2 : 1).reversed().lazy.compactMap(JSONValue.init)
+                .first
         else { throw InvalidInput("is not valid JSON") }
         return last
     }

@@ -34,7 +34,9 @@ package struct ResultReader: Sendable {
     package func read() async throws -> [[Reading]] {
         var readings = rows.map { row in
             let hasEnded = RunState.finished.contains(row.state)
-            return paths.map { _ in Reading.failure(InvalidInput(hasEnded ? "is missing" : "is not written yet")) }
+            return paths.map { _ in
+                Reading.failure(InvalidInput(hasEnded ? "is missing" : "is not written yet"))
+            }
         }
         func take(_ parts: [ResultPart], isGrowing: Bool) async throws {
             let found = try await reader.blocking { try read(parts, isGrowing: isGrowing) }
@@ -47,7 +49,9 @@ package struct ResultReader: Sendable {
             try await take(running.reversed(), isGrowing: true)
         }
         guard task.array == nil else {
-            try await TaskResults(of: task, .init(path: start), api).forEachBatch { try await take($0, isGrowing: false) }
+            try await TaskResults(of: task, .init(path: start), api).forEachBatch {
+                try await take($0, isGrowing: false)
+            }
             return readings
         }
         // The task may have ended since it was looked up. Of several ranks, the lowest counts.
@@ -85,14 +89,17 @@ package struct ResultReader: Sendable {
     /// Finds the files first, so that one request fetches them all; blocks.
     private func read(_ parts: [ResultPart], isGrowing: Bool) throws -> [(Request, Reading)] {
         try reader.fetchManifests(of: parts)
-        var (readings, due) = ([(Request, Reading)](), [(request: Request, files: TreeView, path: TreePath)]())
+        var (readings, due) = (
+            [(Request, Reading)](), [(request: Request, files: TreeView, path: TreePath)]()
+        )
         for part in parts {
             for request in try requests(of: part) {
                 do {
                     if let loss = part.loss ?? part.unstored?.unstoredCause, part.files == nil {
                         throw ClientFailure(loss)
                     }
-                    guard let files = part.files, let path = try find(request, in: part, files) else { continue }
+                    guard let files = part.files, let path = try find(request, in: part, files)
+                    else { continue }
                     due.append((request, files, path))
                 } catch {
                     readings.append((request, try failure(error)))
@@ -108,7 +115,8 @@ package struct ResultReader: Sendable {
                     return true
                 }
                 let name = Self.stem(of: paths[request.file])
-                readings.append((request, .success(try ResultFile(bytes, name: name, isGrowing: isGrowing))))
+                readings.append(
+                    (request, .success(try ResultFile(bytes, name: name, isGrowing: isGrowing))))
             } catch {
                 readings.append((request, try failure(error)))
             }
@@ -117,20 +125,25 @@ package struct ResultReader: Sendable {
     }
 
     /// The one file that the writer itself made at a path, whose blobs are then queued.
-    private func find(_ request: Request, in part: ResultPart, _ files: TreeView) throws -> TreePath? {
+    private func find(_ request: Request, in part: ResultPart, _ files: TreeView) throws
+        -> TreePath?
+    {
         let (manifest, source) = try reader.open(files)
         let selection = try FileSelection(
             .path(request.path), in: manifest, from: source, tops: task.spec?.localPaths ?? [])
         guard let file = selection.lastFile, file.kind == .file else { return nil }
         guard selection.fileCount == 1 else { throw InvalidInput("matches several files") }
         guard try reader.marks(of: part).isMade(file.path) else { return nil }
-        if case .chunk(_, let indices) = part.writer, UInt32(indices) == nil, request.path == paths[request.file] {
+        if case .chunk(_, let indices) = part.writer, UInt32(indices) == nil,
+            request.path == paths[request.file]
+        {
             throw InvalidInput("is shared by all members of a chunk; put {} or {NAME} in its name")
         }
         guard file.sizeBytes <= ResultFile.sizeBytesMax else {
             throw InvalidInput("is larger than \(ResultFile.sizeBytesMax >> 20) MiB")
         }
-        reader.prefetch?.plan(try manifest.blobs(ofFile: file.path, from: source), of: manifest.tree.digest)
+        reader.prefetch?.plan(
+            try manifest.blobs(ofFile: file.path, from: source), of: manifest.tree.digest)
         return file.path
     }
 
@@ -143,7 +156,9 @@ package struct ResultReader: Sendable {
 
     /// A short name for a path, such as `final` for `results/final.json`.
     package static func stem(of path: String) -> String {
-        let stems = path.fields(separatedBy: "/").map { $0.prefix { $0.isLetter || $0.isNumber || "_-".contains($0) } }
+        let stems = path.fields(separatedBy: "/").map {
+            $0.prefix { $0.isLetter || $0.isNumber || "_-".contains($0) }
+        }
         return String(stems.last { !$0.isEmpty } ?? "value")
     }
 }

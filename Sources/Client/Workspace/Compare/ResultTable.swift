@@ -15,62 +15,99 @@ struct ResultTable {
 
     /// Finds the separator, the headings below any title, and the last row above any note.
     init(_ all: [String], name: String) throws(InvalidInput) {
-        var lines = all.prefix(Self.edgeLineCount) + all.dropFirst(Self.edgeLineCount).suffix(Self.edgeLineCount)
-        if lines.first?.drop(while: { $0 == "\"" }).hasPrefix("sep=") == true { lines.removeFirst() }
+        var lines =
+            all.prefix(Self.edgeLineCount)
+            + all.dropFirst(Self.edgeLineCount).suffix(Self.edgeLineCount)
+        if lines.first?.drop(while: { $0 == "\"" }).hasPrefix("sep=") == true {
+            lines.removeFirst()
+        }
         let text = lines.joined(separator: "\n")
         let tables = Self.separators.lazy.map { ($0, Self.rows(in: text, separator: $0)) }
         let (separator, rows) =
-            tables.first { Self.fits($1, separator: $0) } ?? ("\n", Self.rows(in: text, separator: "\n"))
-        func number(_ cell: String) -> String? { ResultFile.number(in: cell, hasDecimalComma: separator == ";") }
+            tables.first { Self.fits($1, separator: $0) } ?? (
+                "\n", Self.rows(in: text, separator: "\n")
+            )
+        func number(_ cell: String) -> String? {
+            ResultFile.number(in: cell, hasDecimalComma: separator == ";")
+        }
         let top = Self.heading(among: rows)
         let data = rows.dropFirst(top.map { $0 + 1 } ?? 0).filter {
             !Self.isNote($0) && $0 != top.map { rows[$0] }
         }
         guard var last = data.last else { throw InvalidInput("has no row of numbers") }
-        var names = top.map { rows[$0] } ?? last.indices.map { last.count == 1 ? name : "\(name).\($0 + 1)" }
+        var names =
+            top.map { rows[$0] }
+            ?? last.indices.map { last.count == 1 ? name : "\(name).\($0 + 1)" }
         names[0] = String(names[0].drop { "# ".contains($0) })
         if separator == " ", names[0].isEmpty { names.removeFirst() }
         while last.count > names.count, last.last == "" { last.removeLast() }
         // R writes no heading for its row names.
-        if last.count == names.count + 1, data.allSatisfy({ $0.count == last.count }), last[0].allSatisfy(\.isNumber),
+        if last.count == names.count + 1, data.allSatisfy({ $0.count == last.count }),
+            last[0].allSatisfy(\.isNumber),
             text.first == "\""
         {
             names.insert("", at: 0)
         }
-        guard last.count == names.count || last.count < names.count && data.dropLast().contains(where: { $0.count < names.count })
-        else { throw InvalidInput("has \(last.count) cells in its last row, under \(names.count) headings") }
-        if let counter = Self.counters.lazy.compactMap(names.firstIndex).first, counter < last.count {
-            for row in data.reversed().prefix(while: { $0.count == last.count && $0[counter] == last[counter] }) {
+        guard
+            last.count == names.count
+                || last.count < names.count
+                    && data.dropLast().contains(where: { $0.count < names.count })
+        else {
+            throw InvalidInput(
+                "has \(last.count) cells in its last row, under \(names.count) headings")
+        }
+        if let counter = Self.counters.lazy.compactMap(names.firstIndex).first, counter < last.count
+        {
+            for row in data.reversed().prefix(while: {
+                $0.count == last.count && $0[counter] == last[counter]
+            }) {
                 last = zip(last, row).map { $0.isEmpty ? $1 : $0 }
             }
         }
         var seen: Set<String> = []
-        for (column, (heading, cell)) in zip(names, last).enumerated() where !heading.isEmpty || column > 0 {
+        for (column, (heading, cell)) in zip(names, last).enumerated()
+        where !heading.isEmpty || column > 0 {
             guard let text = number(cell) else { continue }
             let isNew = !heading.isEmpty && seen.insert(heading).inserted
-            fields.append(.init(name: isNew ? heading : "\(heading.nonEmpty ?? name).\(column + 1)", text: text))
+            fields.append(
+                .init(
+                    name: isNew ? heading : "\(heading.nonEmpty ?? name).\(column + 1)", text: text)
+            )
         }
     }
 
     /// Whether a separator splits the headings and the rows; without headings, a comma may be a decimal one.
     private static func fits(_ rows: [[String]], separator: Character) -> Bool {
         guard let last = rows.last(where: { !isNote($0) }) else { return false }
-        guard let top = heading(among: rows) else { return last.count > 1 && (separator != "," || last.count > 2 || last[0].contains(".") || last[1].contains(".")) }
+        guard let top = heading(among: rows) else {
+            return last.count > 1
+                && (separator != "," || last.count > 2 || last[0].contains(".")
+                    || last[1].contains("."))
+        }
         return rows[top].count > 1 && rows[(top + 1)...].contains { $0.count > 1 && !isNote($0) }
     }
 
-    /// The fullest row without numbers above the last one that has any, or else a first row that has text.
+    /// The row of headings; `nil` if the table has only numbers.
     private static func heading(among rows: [[String]]) -> Int? {
         guard let end = rows.lastIndex(where: { !isNote($0) }) else { return nil }
-        let width = rows[end].count { !$0.isEmpty }
+        // Headings have no numbers. Unlike a title, they are as many as the cells, and few are empty.
+        func rank(_ row: [String]) -> (Int, Int) {
+            (row.count == rows[end].count ? 1 : 0, row.count { !$0.isEmpty })
+        }
         let texts = rows[..<end].indices.filter { !rows[$0].contains(where: isNumber) }
-        let fullest = texts.map { rows[$0].count { !$0.isEmpty } }.max()
-        // Of equally full rows take the last before the first data, since a title comes first.
-        let start = rows.firstIndex { $0.count == rows[end].count && $0.contains(where: isNumber) && !isNote($0) } ?? end
-        let candidates = texts.filter { rows[$0].count { !$0.isEmpty } == fullest }
-        let plain = texts.last { $0 < start && rows[$0].count == rows[end].count && rows[$0].count { !$0.isEmpty } >= width - 1 && rows[$0].count { !$0.isEmpty } >= min(width, 2) }
-        if let found = plain ?? candidates.last(where: { $0 < start }) ?? candidates.first { return found }
-        return end > 0 && zip(rows[0], rows[end]).contains { !isNumber($0) && !$0.isEmpty && isNumber($1) } ? 0 : nil
+        guard var best = texts.max(by: { rank(rows[$0]) < rank(rows[$1]) }) else {
+            // Some headings may be numbers, as in `name,1,5`.
+            return zip(rows[0], rows[end]).contains { !isNumber($0) && !$0.isEmpty && isNumber($1) }
+                ? 0 : nil
+        }
+        // A title may look just like them, but stands above.
+        while best + 1 < end, !rows[best + 1].contains(where: isNumber),
+            rank(rows[best + 1]) == rank(rows[best]),
+            rows[best].count == 1
+        {
+            best += 1
+        }
+        return best
     }
 
     private static func isNumber(_ cell: String) -> Bool { ResultFile.number(in: cell) != nil }
@@ -92,7 +129,9 @@ struct ResultTable {
             } else if isQuoted || character != separator && character != "\n" {
                 cell.append(character)
             } else {
-                if separator != " " || !cell.isEmpty { row.append(cell.trimmingCharacters(in: .whitespacesAndNewlines)) }
+                if separator != " " || !cell.isEmpty {
+                    row.append(cell.trimmingCharacters(in: .whitespacesAndNewlines))
+                }
                 cell = ""
                 guard character == "\n" else { continue }
                 if row.contains(where: { !$0.isEmpty }) { rows.append(row) }

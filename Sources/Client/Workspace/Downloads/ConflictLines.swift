@@ -49,7 +49,8 @@ struct ConflictLines {
         defer { lines = [] }
         return lines.map {
             "client: \($0.first)" + ($0.others.isEmpty ? "" : "; likewise ")
-                + $0.others.listed(of: $0.others.count + $0.moreCount) + ($0.advice.map { "; \($0)" } ?? "")
+                + $0.others.listed(of: $0.others.count + $0.moreCount)
+                + ($0.advice.map { "; \($0)" } ?? "")
         }
     }
 }

@@ -51,7 +51,9 @@ package final class Download: @unchecked Sendable {
         var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
 
         /// Whether `path` is the copy's name, and not a folder to put it in.
-        var namesCopy: Bool { LocalPath(path).type != S_IFDIR && path.utf8.last != UInt8(ascii: "/") }
+        var namesCopy: Bool {
+            LocalPath(path).type != S_IFDIR && path.utf8.last != UInt8(ascii: "/")
+        }
     }
 
     let reader: PartReader
@@ -73,11 +75,9 @@ package final class Download: @unchecked Sendable {
     private let local: LocalMerge
     private var fetched: FetchedResults
     private var missing = MissingParts()
-    private lazy var grid = try? task.spec?.checkedGrid()
-    private lazy var memberFolders = MemberFolders(in: destination.path, grid: grid)
-    private lazy var runFolders = RunFolders()
-    /// The download's start time; older local files can't be from another rank or chunk.
-    private lazy var startNanoseconds = Self.nextFileTime()
+    private lazy var memberFolders = MemberFolders(
+        in: destination.path, grid: try? task.spec?.checkedGrid())
+    private lazy var sharing = PartSharing(of: task, isApart: destination.isApart, local)
 
     /// The most parts in a batch, and roughly the most entries.
     private static let batchCountMax = 2_048
@@ -132,7 +132,9 @@ package final class Download: @unchecked Sendable {
                 return hasRoom
             }
             due.removeFirst(batch.count)
-            try await reader.blocking { [self] in try local.writing.withLock { _ in try prefetch(batch) } }
+            try await reader.blocking { [self] in
+                try local.writing.withLock { _ in try prefetch(batch) }
+            }
             for part in batch {
                 try await merge(part)
                 doneCount.add(1, ordering: .relaxed)
@@ -148,7 +150,9 @@ package final class Download: @unchecked Sendable {
             try local.writing.withLock { _ in
                 let results = parts.map { part in
                     Result {
-                        guard try followed.begin(part, reader), let files = part.files else { return }
+                        guard try followed.begin(part, reader), let files = part.files else {
+                            return
+                        }
                         _ = try write(part, files, try reader.marks(of: part))
                     }
                 }
@@ -169,8 +173,11 @@ package final class Download: @unchecked Sendable {
         await fetched.wait()
         local.writing.withLock { _ in local.report() }
         Output.notice(missing.summary)
-        guard destination.followed?.hasLeftovers == true, reader.interruption.signal == nil else { return }
-        Output.notice("kept the files that came during the run, though no final version has followed them")
+        guard destination.followed?.hasLeftovers == true, reader.interruption.signal == nil else {
+            return
+        }
+        Output.notice(
+            "kept the files that came during the run, though no final version has followed them")
     }
 
     /// Runs `merges`, then calls `finish` even if they throw.
@@ -198,16 +205,10 @@ package final class Download: @unchecked Sendable {
 
     /// Where a part's files go.
     private func destination(of part: ResultPart) throws -> Destination {
-        guard destination.isApart, let indices = members(of: part) else { return destination }
+        guard destination.isApart, let indices = part.members(in: task) else { return destination }
         var own = destination
         own.path = try memberFolders.path(ofMembers: indices)
         return own
-    }
-
-    /// The indices of the members that wrote a part; `nil` outside an array.
-    private func members(of part: ResultPart) -> String? {
-        if case .chunk(_, let indices) = part.writer { return indices }
-        return task.member.map { "\($0.index)" }
     }
 
     /// Fetches the parts' manifests and queues their blobs; the merge reports other errors.
@@ -285,7 +286,8 @@ package final class Download: @unchecked Sendable {
         if selection.omitsGit, !purpose.isRound { local.noteOmittedGit(isInput: purpose.isInputs) }
         let untouchedCount = local.untouchedCount
         if selection.entryCount > 0 {
-            try unpack(selection, of: part, into: try destination(of: part), manifest, source, marks)
+            try unpack(
+                selection, of: part, into: try destination(of: part), manifest, source, marks)
         }
         let isHomeWhole =
             purpose == .liveSync ? false : try writeHome(of: part, manifest, source, marks)
@@ -349,11 +351,17 @@ package final class Download: @unchecked Sendable {
         if purpose == .run, case .all(let given) = request { patterns = given }
         options.heed(marks, patterns: patterns, destination.comparison)
         options.unchangedSinceNanoseconds = MergeOptions.submissionTime(of: task.id)
+        if !purpose.isInputs { options.ancestors = task.spec?.wholeParents ?? [] }
         var bar: ProgressBar?
         defer { bar?.finish() }
         if case .copy = purpose { Output.notice(part.notice) }
-        if let (_, indices) = part.share {
-            try share(&options, as: indices, in: destination, part, manifest, source)
+        if part.share != nil {
+            if isRenaming, destination.backups == nil, copiedCount > 0 {
+                try sharing.join(destination.path, &options)
+            }
+            try sharing.share(
+                &options, of: part, force: purpose.isForced, in: destination, manifest, reader,
+                source)
         } else {
             let liveSync = destination.liveSync
             let sizeBytes = try liveSync?.narrow(&options, to: manifest, source, of: task)
@@ -373,14 +381,19 @@ package final class Download: @unchecked Sendable {
         {
             options.unchangedSinceNanoseconds = nil
         }
-        if isRenaming, self.destination.followed != nil, destination.backups == nil, !destination.namesCopy {
+        if isRenaming, self.destination.followed != nil, destination.backups == nil,
+            !destination.namesCopy
+        {
             // An earlier round has made the copy.
             options.takesContent = true
         }
-        try separateRunFolders(&options, of: part, in: destination, manifest, source)
+        if !purpose.isInputs {
+            try sharing.separateRunFolders(&options, of: part, in: destination, manifest, source)
+        }
         copiedCount += 1
         if purpose == .follow, let followed = self.destination.followed {
-            return try followed.merge(part, manifest, source, into: destination.path, options: options)
+            return try followed.merge(
+                part, manifest, source, into: destination.path, options: options)
         }
         if purpose != .run || self.destination.followed != nil {
             // If this fails, the merge meets the same cause and reports it.
@@ -388,29 +401,6 @@ package final class Download: @unchecked Sendable {
         }
         try DamagedFiles.merge(
             manifest.tree.digest, from: source, into: destination.path, options: options)
-    }
-
-    /// Keeps a member's run folders whole, beside those that another member has made.
-    private func separateRunFolders(
-        _ options: inout MergeOptions, of part: ResultPart, in destination: Destination,
-        _ manifest: TreeManifest, _ source: BlobDownloader
-    ) throws {
-        guard !destination.isApart, !purpose.isInputs,
-            let member = members(of: part)?.prefix(while: \.isNumber)
-        else { return }
-        let sweep = task.array?.retryOf?.first ?? task.member?.array ?? task.id
-        let taken = try runFolders.taken(
-            in: manifest, source, below: options.subpath, by: "\(member)",
-            of: "\(sweep) \(LocalPath(destination.path).destination)", local.origins
-        ).filter { !options.isExcluded($0) }
-        guard !taken.isEmpty else { return }
-        if part.share == nil { options.conflictSuffix += "-\(member)" }
-        if taken.contains(options.subpath) {
-            guard !options.takesContent, !destination.namesCopy else { return }
-            options.name = (options.name ?? options.subpath.name) + options.conflictSuffix.utf8
-        }
-        (options.separateFolders, options.cache) = (taken.filter { $0 != options.subpath }, nil)
-        for path in taken { local.noteSeparated(HomeTargets.shown(path) + options.conflictSuffix) }
     }
 
     private func options(
@@ -425,67 +415,5 @@ package final class Download: @unchecked Sendable {
             reader.interruption.signal != nil || followed?.isHalted.load(ordering: .relaxed) == true
         }
         return options
-    }
-
-    /// Sets the options for a rank or chunk, which shares the destination with the others.
-    private func share(
-        _ options: inout MergeOptions, as indices: String, in destination: Destination,
-        _ part: ResultPart,
-        _ manifest: TreeManifest, _ source: BlobDownloader
-    ) throws {
-        let (path, noun) = (destination.path, task.ranks == nil ? "member" : "rank")
-        // The first part created the destination; merge into it instead of nesting a copy.
-        if isRenaming, destination.backups == nil, copiedCount > 0 {
-            guard LocalPath(path).linkTarget == nil || LocalPath(path).type != S_IFDIR else {
-                throw ClientFailure(
-                    "another \(noun) has made \(path) a link to a folder; copy them into a "
-                        + "new folder, whose name ends with a slash")
-            }
-            options.takesContent = true
-        }
-        options.group = options.author
-        options.author += " \(indices)"
-        // Cap the overwrite cutoff at the download's start. Otherwise, if the task ID's timestamp
-        // is in the future, one part could overwrite another's file.
-        let start = startNanoseconds
-        options.unchangedSinceNanoseconds =
-            purpose.isForced
-            ? start : options.unchangedSinceNanoseconds.map { min($0, start) }
-        let replaced = try reader.replacedFiles(of: part, manifest)
-        options.isExcluded = { [local, isExcluded = options.isExcluded] path in
-            if isExcluded(path) { return true }
-            if replaced.contains(path) { local.retried.add(path) }
-            return replaced.contains(path)
-        }
-        let values = UInt32(indices).flatMap { task.ranks == nil ? grid?.text(of: $0) : nil }
-        let isShared = task.ranks == nil && !self.destination.isApart
-        options.conflict = { [local] in
-            local.conflicts.add(
-                $0, change: "another \(noun) wrote too, or which has changed here",
-                version: "the version of \(part.label)" + (values.map { " (\($0))" } ?? ""),
-                advice: isShared ? ConflictLines.apartAdvice : nil)
-        }
-        if let unstored = part.unstored, unstored.error == nil {
-            local.partialParts.append(part.label)
-        }
-        // The cache is slow to load and save, so use it only if a file will be replaced.
-        guard let cache = destination.cache else { return }
-        try manifest.forEachEntry(from: source) { entry in
-            guard options.cache == nil, entry.kind != .folder else { return }
-            let name = FileName(Array("\(path)/".utf8) + entry.path.bytes)
-            if Descriptor.workingDirectory.rawStatus(of: name) != nil { options.cache = cache }
-        }
-    }
-
-    /// Waits for the next tick of the clock that stamps files, and returns it in Unix nanoseconds.
-    private static func nextFileTime() -> Int64 {
-        func now() -> Int64 {
-            var time = timespec()
-            clock_gettime(CLOCK_REALTIME_COARSE, &time)
-            return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
-        }
-        let first = now()
-        while now() == first { usleep(500) }
-        return now()
     }
 }

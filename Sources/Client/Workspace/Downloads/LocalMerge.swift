@@ -108,7 +108,9 @@ final class LocalMerge {
         let names = path.fields(separatedBy: "/")
         let depth = max(names.count - 1, 2)
         let nearest = names.prefix(depth).joined(separator: "/")
-        let above = "~/" + (depth > 2 ? Shell.quoted(names[1..<depth - 1].joined(separator: "/")) + "/" : "")
+        let above =
+            "~/"
+            + (depth > 2 ? Shell.quoted(names[1..<depth - 1].joined(separator: "/")) + "/" : "")
         stranded =
             stranded ?? copy.map { "the files of the task's home, such as \(path), are in \($0)" }
             ?? "did not copy \(path), since you did not name that path on this machine, or a link now lies on its "
@@ -225,6 +227,8 @@ final class LocalMerge {
         case .withdrawn(let path, let folder):
             withdrawn.add(Self.shown(path))
             replacedFolder = Self.shown(folder)
+        // Tools link to their own logs in the cache, which stays on the node.
+        case .dangling(_, let target) where target.contains("/.cache/"): break
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .unfollowed(let link, let path):
             linkAdvice = linkAdvice ?? (advice(on: Self.shown(link), canRepeat ? path : nil), false)
@@ -235,7 +239,9 @@ final class LocalMerge {
             guard untouched.count <= Self.untouchedCountMax, let kind = Self.words(for: kind)
             else { return }
             let source = local.hasPrefix("../") ? local : path.description
-            let upload = TreePath.taskHome.contains(path) ? "" : "to send it, add --upload \(Shell.quoted(source)); "
+            let upload =
+                TreePath.taskHome.contains(path)
+                ? "" : "to send it, add --upload \(Shell.quoted(source)); "
             untouched[path] =
                 "client: left \(Self.shown(local)) as it is, since \(kind) only works where it was "
                 + "made; \(upload)to get the "

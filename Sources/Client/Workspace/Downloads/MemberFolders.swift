@@ -49,17 +49,20 @@ final class MemberFolders {
 
     /// Such as `lr=0.1,seed=3`; it begins with a letter or `_`, so it is never `..` or an option.
     private static func name(_ grid: Grid, _ index: UInt32) -> String {
-        zip(grid.names, grid.values(of: index)).map { "\($0)=\(escaped($1))" }.joined(separator: ",")
+        zip(grid.names, grid.values(of: index)).map { "\($0)=\(escaped($1))" }.joined(
+            separator: ",")
     }
 
     /// Writes `/`, `%` and the characters that a terminal would act on as `%2F` and the like.
     private static func escaped(_ value: String) -> String {
         value.unicodeScalars.map { scalar in
             let text = String(scalar)
-            guard "/%\\".unicodeScalars.contains(scalar) || TerminalText.escaped(text) != text else {
+            guard "/%\\".unicodeScalars.contains(scalar) || TerminalText.escaped(text) != text
+            else {
                 return text
             }
-            return text.utf8.map { ($0 < 16 ? "%0" : "%") + String($0, radix: 16, uppercase: true) }.joined()
+            return text.utf8.map { ($0 < 16 ? "%0" : "%") + String($0, radix: 16, uppercase: true) }
+                .joined()
         }.joined()
     }
 }

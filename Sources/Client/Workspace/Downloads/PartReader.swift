@@ -48,7 +48,8 @@ final class PartReader: @unchecked Sendable {
         let trees = parts.flatMap { [$0.files, $0.marks] }.compactMap { $0 }
         let earlier = prefetch.take()
         batch = Set(trees)
-        prefetch = try TreePrefetch(trees.map { try $0.tree().digest }, after: earlier, api) { [interruption] in
+        prefetch = try TreePrefetch(trees.map { try $0.tree().digest }, after: earlier, api) {
+            [interruption] in
             interruption.signal != nil
         }
     }

@@ -14,7 +14,8 @@ struct RunFolders {
     ///
     /// The first member to bring a folder keeps its name, in later downloads to that place too.
     func taken(
-        in manifest: TreeManifest, _ source: some BlobSource, below subpath: TreePath, by member: String,
+        in manifest: TreeManifest, _ source: some BlobSource, below subpath: TreePath,
+        by member: String,
         of place: @autoclosure () -> String, _ origins: FileOrigins
     ) throws -> [TreePath] {
         var found: [TreePath] = []

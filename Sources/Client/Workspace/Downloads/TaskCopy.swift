@@ -99,8 +99,11 @@ package struct TaskCopy {
             let name = path.hasSuffix("/.") ? nil : LocalPath(path).names.last
             NamedLinks.add(on: "\(destination)/\(name ?? "")")
         }
-        var place = Download.Destination(path: destination, isApart: isApart, home: homeTargets(of: task))
-        guard follows, !task.isTerminal, task.spec?.files != nil else { return try await copy(task, to: place) }
+        var place = Download.Destination(
+            path: destination, isApart: isApart, home: homeTargets(of: task))
+        guard follows, !task.isTerminal, task.spec?.files != nil else {
+            return try await copy(task, to: place)
+        }
         try await Follower.check(api)
         try await Follower(path, of: task, takesEnded: true, into: &place, api).followUntilSignal()
         var waiter = TaskWaiter(of: [task], api.connection)
@@ -127,7 +130,8 @@ package struct TaskCopy {
         }
         // Print these even on failure: the path may exist only in an earlier attempt.
         defer { for notice in notices { Output.error(notice) } }
-        let choice = TaskResults.Choice(path: path, checkpoint: from, attempt: attempt, rank: rank, isInputs: isInputs)
+        let choice = TaskResults.Choice(
+            path: path, checkpoint: from, attempt: attempt, rank: rank, isInputs: isInputs)
         let results = try await TaskResults(of: task, choice, api)
         do {
             guard destination == "-" else { return try await copy(results, to: place) }
@@ -156,7 +160,8 @@ package struct TaskCopy {
 
     private func copy(_ results: TaskResults, to place: Download.Destination) async throws {
         var (task, place) = (results.task, place)
-        let isWhole = path.isEmpty && from == nil && attempt == nil && rank == nil && !isApart && !isInputs
+        let isWhole =
+            path.isEmpty && from == nil && attempt == nil && rank == nil && !isApart && !isInputs
         let comparison = isWhole ? LocalComparison(copying: task, to: destination) : nil
         place.comparison = comparison
         if isInputs { task.array = nil }
@@ -164,7 +169,8 @@ package struct TaskCopy {
             Output.notice("the members of a chunk share their files, so each chunk gets one folder")
         }
         let download = Download(
-            .init(path), of: task, for: isInputs ? .inputs(force: force) : .copy(force: force), into: place, api)
+            .init(path), of: task, for: isInputs ? .inputs(force: force) : .copy(force: force),
+            into: place, api)
         download.reader.interruption.begin()
         let bar = LiveLine()
         if let total = results.retry?.chunks.count ?? task.array?.chunks {

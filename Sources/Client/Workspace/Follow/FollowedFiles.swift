@@ -53,7 +53,8 @@ final class FollowedFiles: @unchecked Sendable {
             }
         }
         try interim.merge(
-            manifest, from: source, into: path, of: part.writerKey, attempt: part.attempt?.description,
+            manifest, from: source, into: path, of: part.writerKey,
+            attempt: part.attempt?.description,
             options: options)
     }
 
@@ -68,9 +69,12 @@ final class FollowedFiles: @unchecked Sendable {
     }
 
     private func withdraw(missingFrom part: ResultPart, _ reader: PartReader) throws {
-        let listing = try part.files.map(reader.open).map { try FileListing($0.tree.digest, from: $1) }
+        let listing = try part.files.map(reader.open).map {
+            try FileListing($0.tree.digest, from: $1)
+        }
         try interim.withdraw(
-            of: part.writerKey, missingFrom: listing ?? FileListing(), attempt: part.attempt?.description
+            of: part.writerKey, missingFrom: listing ?? FileListing(),
+            attempt: part.attempt?.description
         ) { local.add($0, canRepeat: false) }
     }
 }

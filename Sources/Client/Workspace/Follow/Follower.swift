@@ -29,7 +29,8 @@ package struct Follower: Sendable {
         var own = destination
         (own.comparison, own.cache) = (nil, nil)
         download = Download(
-            path.isEmpty ? .all(patterns: patterns) : .path(path), of: task, for: .follow, into: own,
+            path.isEmpty ? .all(patterns: patterns) : .path(path), of: task, for: .follow,
+            into: own,
             BlobAPI(api.connection.following([task])))
     }
 
@@ -48,7 +49,8 @@ package struct Follower: Sendable {
             let age = Int((ContinuousClock.now - begin).components.seconds)
             let pause = min(Self.pauses.lowerBound + age / 30, Self.pauses.upperBound)
             do {
-                let view = try await connection.task(task.id, waiting: pause, timeout: .seconds(30 + pause))
+                let view = try await connection.task(
+                    task.id, waiting: pause, timeout: .seconds(30 + pause))
                 guard !view.isTerminal else { return }
                 let running = try await RunningWriters(of: view, path: path, connection).parts()
                 try await merge(running.filter { $0.loss == nil }, &merged)
@@ -63,7 +65,9 @@ package struct Follower: Sendable {
             } catch {
                 guard !Task.isCancelled, await !isOver() else { return }
                 let message = ClientFailure(error).message
-                if !isFailing { Output.notice("cannot follow the files just now: \(message); retrying") }
+                if !isFailing {
+                    Output.notice("cannot follow the files just now: \(message); retrying")
+                }
                 isFailing = true
                 try? await Task.sleep(for: .seconds(pause))
             }
@@ -79,7 +83,9 @@ package struct Follower: Sendable {
         await withTaskGroup(of: Void.self) { group in
             group.addTask { await follow() }
             group.addTask {
-                while interruption.signal == nil, (try? await Task.sleep(for: Self.signalPause)) != nil {}
+                while interruption.signal == nil,
+                    (try? await Task.sleep(for: Self.signalPause)) != nil
+                {}
             }
             await group.next()
             group.cancelAll()
@@ -90,7 +96,9 @@ package struct Follower: Sendable {
 
     /// Whether the task has ended or is no longer kept, which explains a failed round.
     private func isOver() async -> Bool {
-        do { return try await connection.task(ifKept: task.id)?.isTerminal != false } catch { return false }
+        do { return try await connection.task(ifKept: task.id)?.isTerminal != false } catch {
+            return false
+        }
     }
 
     /// Merges the parts whose trees differ from those in `merged`, by writer.

@@ -29,11 +29,12 @@ struct RunningWriters: Sendable {
         if let array = task.spec?.array {
             let (indices, size) = (try IndexRanges(array.indices).indices, array.chunk ?? 1)
             let running = try await connection.runningChunks(limit: Self.listedMax)
-            writers = running.firstMembers(of: [task.id]).compactMap { member in
-                indices.position(of: member.index).map {
-                    .chunk($0 / size, indices: "\(indices.part($0..<$0 + size))")
-                }
-            }[...]
+            writers =
+                running.firstMembers(of: [task.id]).compactMap { member in
+                    indices.position(of: member.index).map {
+                        .chunk($0 / size, indices: "\(indices.part($0..<$0 + size))")
+                    }
+                }[...]
         }
         let parts = await withTaskGroup(of: ResultPart?.self) { group in
             var parts: [ResultPart?] = []

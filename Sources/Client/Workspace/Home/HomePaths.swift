@@ -31,18 +31,25 @@ struct HomePaths: Sendable {
     /// The words with placeholders whose paths, one for each member, are among them.
     var patterns: [String] = []
 
+    /// The cache, which is the node's, and the client's logins and records.
+    private static let ownFolders = [".cache", ".config/magpie", ".local/state/magpie"]
     /// Characters after which a name is not known until the task runs.
     private static let openCharacters: Set<Character> = ["{", "*", "?", "[", "$"]
 
     init() {}
 
-    /// Chooses among `words`; `taken` are the paths that the task gets in another way.
+    /// Chooses among `words` and `named`, which may have dot components; `taken` are the paths that the task gets in another way.
     ///
     /// - Throws: `ClientFailure` if there are too many.
-    init(among words: [String], in home: UserHome, _ visible: VisiblePaths, taken: [String]) throws
-    {
+    init(
+        among words: [String], named: [String] = [], in home: UserHome, _ visible: VisiblePaths,
+        taken: [String]
+    ) throws {
         var seen: Set<HomePath> = []
-        let found = words.flatMap(home.pieces).compactMap { Self.path(for: $0, in: home, visible) }.filter { path in
+        let candidates =
+            words.flatMap(home.pieces).compactMap { Self.path(for: $0, in: home, visible) }
+            + named.compactMap { Self.path(for: $0, in: home, visible, allowsDots: true) }
+        let found = candidates.filter { path in
             guard seen.insert(path).inserted else { return false }
             let typed = "\(home.real)/\(path.name)"
             return !taken.contains {
@@ -87,10 +94,14 @@ struct HomePaths: Sendable {
 
     /// The option that makes a path part of the run; `nil` if it cannot be.
     static func option(for path: String, in home: UserHome, _ visible: VisiblePaths) -> String? {
-        Self.path(for: path, in: home, visible).map { "--home-path \(Shell.quoted("\(home.link ?? home.real)/\($0.name)"))" }
+        Self.path(for: path, in: home, visible).map {
+            "--home-path \(Shell.quoted("\(home.link ?? home.real)/\($0.name)"))"
+        }
     }
 
-    private static func path(for word: String, in home: UserHome, _ visible: VisiblePaths)
+    private static func path(
+        for word: String, in home: UserHome, _ visible: VisiblePaths, allowsDots: Bool = false
+    )
         -> HomePath?
     {
         let project = visible.project
@@ -111,11 +122,15 @@ struct HomePaths: Sendable {
         }
         let typed = ([home.real] + names).joined(separator: "/")
         // A quoted path with a space may have been split, and `a:b` may be a list.
-        guard !names.isEmpty, !names.contains(where: { $0.hasPrefix(".") }),
+        guard !names.isEmpty,
+            !names.contains(where: { allowsDots ? $0 == ".." : $0.hasPrefix(".") }),
+            !ownFolders.contains(where: {
+                "\(home.real)/\($0)".lies(in: typed) || typed.lies(in: "\(home.real)/\($0)")
+            }),
             exists || !whole.contains(":/"),
             !project.top.hasPrefix(typed + " "), let real = visible.missing(typed),
             !project.top.lies(in: real), !home.real.lies(in: real), SoftwareView.isFree(real),
-            home.name(of: real).map({ "/\($0)".contains("/.") }) != true,
+            allowsDots || home.name(of: real).map({ "/\($0)".contains("/.") }) != true,
             [nil, S_IFREG, S_IFDIR].contains(LocalPath(real).type),
             NamedLinks.links(on: typed).allSatisfy(FileOrigins().isUsersLink)
         else { return nil }

@@ -45,27 +45,31 @@ struct HomePlan: Sendable {
 
     /// Chooses the paths that are part of the run; `shared` lists the folders that all nodes have.
     mutating func choosePaths(
-        _ visible: VisiblePaths, for spec: SpecView, named: [String], beside software: SoftwarePlan?,
+        _ visible: VisiblePaths, for spec: SpecView, named: [String],
+        beside software: SoftwarePlan?,
         hasPython: Bool, shared: () async -> [String]
     ) async throws {
         var taken = software?.places ?? []
-        paths = try HomePaths(among: words + named, in: home, visible, taken: taken)
+        paths = try HomePaths(among: words, named: named, in: home, visible, taken: taken)
         if !paths.all.isEmpty, let shared = await shared().nonEmpty {
             taken += shared
-            paths = try HomePaths(among: words + named, in: home, visible, taken: taken)
+            paths = try HomePaths(among: words, named: named, in: home, visible, taken: taken)
         }
         let patterns = words.filter { $0.contains("{") && home.name(of: $0) != nil }
         if let filled = Self.filling(patterns, for: spec),
             let own = try? HomePaths(
-                among: words.filter { !patterns.contains($0) } + filled + named, in: home, visible, taken: taken)
+                among: words.filter { !patterns.contains($0) } + filled, named: named, in: home,
+                visible, taken: taken)
         {
             paths = own
             paths.patterns = patterns
         }
-        for path in named where visible.missing(path) != nil && !paths.contains(LocalPath(path).destination) {
+        for path in named
+        where visible.missing(path) != nil && !paths.contains(LocalPath(path).destination) {
             throw ClientFailure(
-                run: "\(Shell.quoted(path)) cannot be part of the run: that takes a path in your home that has no "
-                    + "name with a leading dot, and holds neither the project nor an environment; to send a folder "
+                run:
+                    "\(Shell.quoted(path)) cannot be part of the run: that takes a path in your home, outside "
+                    + "~/.cache, that holds neither the project, an environment nor Magpie's own files; to send a folder "
                     + "one way, use --with")
         }
         for (package, folder) in KnownTools.stagingFolders {
@@ -73,7 +77,8 @@ struct HomePlan: Sendable {
             let isUsed =
                 sites.contains { Files.exists("\($0)/\(package)") }
                 || hasPython && !ProjectCode.mentioned(["import \(package)"], in: project).isEmpty
-            if isUsed, visible.missing("\(home.real)/\(folder)") != nil,
+            if isUsed, !paths.contains(LocalPath("\(home.real)/\(folder)").destination),
+                visible.missing("\(home.real)/\(folder)") != nil,
                 !taken.contains(where: "\(home.real)/\(folder)".lies)
             {
                 paths.addOutput(folder, in: home)
@@ -83,14 +88,21 @@ struct HomePlan: Sendable {
 
     /// The words as each member of a small array gets them; `nil` if that is not known here.
     private static func filling(_ words: [String], for spec: SpecView) -> [String]? {
-        guard !words.isEmpty, let indices = spec.array.flatMap({ try? IndexRanges($0.indices).indices }),
+        guard !words.isEmpty,
+            let indices = spec.array.flatMap({ try? IndexRanges($0.indices).indices }),
             indices.count <= memberCountMax
         else { return nil }
         let grid = try? spec.checkedGrid()
         return indices.flatMap { index in
-            let values = zip(grid?.names ?? [], grid?.values(of: index) ?? []).map { ("{\($0)}", $1) }
-            let own = spec.indexArgument == true && spec.replaceInWords == true ? [("{}", "\(index)")] : []
-            return words.map { word in (values + own).reduce(word) { $0.replacing($1.0, with: $1.1) } }
+            let values = zip(grid?.names ?? [], grid?.values(of: index) ?? []).map {
+                ("{\($0)}", $1)
+            }
+            let own =
+                spec.indexArgument == true && spec.replaceInWords == true
+                ? [("{}", "\(index)")] : []
+            return words.map { word in
+                (values + own).reduce(word) { $0.replacing($1.0, with: $1.1) }
+            }
         }
     }
 

@@ -43,6 +43,7 @@ struct HomeTargets: Sendable {
 
     /// A path in the task's home, written with `~`.
     static func shown(_ path: TreePath) -> String {
-        TreePath.taskHome.contains(path) ? "~" + "\(path)".dropFirst(TaskFiles.homeFolder.count) : "\(path)"
+        TreePath.taskHome.contains(path)
+            ? "~" + "\(path)".dropFirst(TaskFiles.homeFolder.count) : "\(path)"
     }
 }

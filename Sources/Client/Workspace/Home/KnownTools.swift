@@ -19,8 +19,9 @@ enum KnownTools {
     struct Launcher {
         /// The file name of its real path.
         let program: String
-        /// Each of its folders: the variable that moves it, its usual name in the home, and the
-        /// entries to send. Logins stay, such as `credentials.toml`.
+        /// Each folder's variable that moves it, its usual name in the home, and the entries to send.
+        ///
+        /// Logins stay, such as `credentials.toml`.
         let folders: [(variable: String, usual: String, entries: [String])]
     }
 

@@ -23,11 +23,14 @@ package struct UserHome: Sendable {
     func pieces(of word: String) -> [String] {
         let starts = [link, real, "$HOME", "${HOME}"].compactMap { $0 }
         let text = VisiblePaths.path(in: word)
-        guard starts.contains(where: { text.dropFirst().contains("\($0)/") }), LocalPath(text).type == nil
+        guard starts.contains(where: { text.dropFirst().contains("\($0)/") }),
+            LocalPath(text).type == nil
         else { return [word] }
         return text.split { $0.isWhitespace || ",=\"'".contains($0) }.map { piece in
             // An option of one letter, as in `-I` or `-o`.
-            String(piece.first == "-" && name(of: String(piece.dropFirst(2))) != nil ? piece.dropFirst(2) : piece)
+            String(
+                piece.first == "-" && name(of: String(piece.dropFirst(2))) != nil
+                    ? piece.dropFirst(2) : piece)
         }
     }
 

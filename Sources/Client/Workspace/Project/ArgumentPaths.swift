@@ -28,7 +28,9 @@ struct ArgumentPaths: Sendable {
                 return [word.isAbsolutePath ? word : word.keyAndValue?.value ?? word]
             }
             // After a `cd`, relative paths start elsewhere.
-            let words = word.replacing("HOME\"/", with: "HOME/").split { $0.isWhitespace || "\"';|&<>()=,".contains($0) }.map(
+            let words = word.replacing("HOME\"/", with: "HOME/").split {
+                $0.isWhitespace || "\"';|&<>()=,".contains($0)
+            }.map(
                 String.init)
             return words.filter { !(words.contains("cd") && $0.hasPrefix("..")) }
         }
@@ -40,11 +42,16 @@ struct ArgumentPaths: Sendable {
         let exclusions = plan.exclusions.filter { $0.value == .rule }
         var (lines, options, typed) = ([String](), [String](), TypedCommand.current)
         var spellings: Set<String> = []
-        for part in Self.parts(of: plan.command).flatMap({ userHome?.pieces(of: $0) ?? [$0] }) + ["."] {
+        for part in Self.parts(of: plan.command).flatMap({ userHome?.pieces(of: $0) ?? [$0] }) + [
+            "."
+        ] {
             let path =
                 part.hasPrefix("~/")
                 ? (home ?? "~") + part.dropFirst() : VisiblePaths.path(in: part)
-            guard let cure = cure(forOutside: path) ?? cure(for: path, among: exclusions) ?? cure(forInstalled: path) else {
+            guard
+                let cure = cure(forOutside: path) ?? cure(for: path, among: exclusions)
+                    ?? cure(forInstalled: path)
+            else {
                 continue
             }
             lines.append(cure.text)
@@ -107,7 +114,8 @@ struct ArgumentPaths: Sendable {
         let isEmpty = LocalPath(real).type == S_IFDIR && LocalPath(real).entries.isEmpty
         let cache = LocalPath("\(home ?? "")/.cache").destination
         if hasCache, real == cache || real.lies(in: cache) && LocalPath(real).type == nil {
-            let text = "\(Shell.quoted(path)) lies in the node's cache, so what the task writes there stays on the node"
+            let text =
+                "\(Shell.quoted(path)) lies in the node's cache, so what the task writes there stays on the node"
             return real == cache ? nil : (text, nil, nil)
         }
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
@@ -139,13 +147,15 @@ struct ArgumentPaths: Sendable {
 
     /// Warns of an output in an installed folder in the home, which goes only one way.
     private func cure(forInstalled path: String) -> Cure? {
-        guard userHome?.name(of: path)?.contains("{") == false, path.isAbsolutePath, LocalPath(path).type == nil,
+        guard userHome?.name(of: path)?.contains("{") == false, path.isAbsolutePath,
+            LocalPath(path).type == nil,
             case let real = LocalPath(path).destination, !real.lies(in: visible.project.top),
             let folder = plan.software?.places.first(where: real.lies)
         else { return nil }
         return (
             "\(Shell.quoted(path)) lies in \(Shell.quoted(folder)), which is sent as installed software, so what "
-                + "the task writes there will not come back; for data, use --home-path in place of --with", nil, nil
+                + "the task writes there will not come back; for data, use --home-path in place of --with",
+            nil, nil
         )
     }
 

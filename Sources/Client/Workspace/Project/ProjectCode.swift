@@ -23,7 +23,10 @@ enum ProjectCode {
         return lines.map { $0.prefix { $0 != UInt8(ascii: "#") } }.filter {
             $0.contains(UInt8(ascii: "/"))
         }
-        .map { $0.replacing("HOME\"/".utf8, with: "HOME/".utf8).replacing("${HOME}".utf8, with: "$HOME".utf8) }
+        .map {
+            $0.replacing("HOME\"/".utf8, with: "HOME/".utf8).replacing(
+                "${HOME}".utf8, with: "$HOME".utf8)
+        }
         .flatMap { $0.split(whereSeparator: " \t\r\"'=(),;<>|&".utf8.contains) }
         .map { String(decoding: $0, as: UTF8.self).replacing("$HOME/", with: "~/") }
         .filter { ["/", "~/", "../"].contains(where: $0.hasPrefix) }.distinct

@@ -28,7 +28,9 @@ package struct Steps {
     package init(in project: Project, _ api: BlobAPI) { (self.project, self.api) = (project, api) }
 
     /// The ledger's record that all results of a task have come to a folder.
-    static func mergeFact(of task: String, in folder: String) -> String { "merged \(task) \(folder)" }
+    static func mergeFact(of task: String, in folder: String) -> String {
+        "merged \(task) \(folder)"
+    }
 
     /// Adds the uploads from the steps that `given` names, and from their ancestors, oldest first.
     package mutating func expand(_ given: [DependencyView]) async throws -> [DependencyView] {
@@ -48,14 +50,18 @@ package struct Steps {
             uploads.insert(step, at: uploads.firstIndex { $0.task > step.task } ?? uploads.endIndex)
         }
         for upload in uploads.prefix(Self.ancestorsMax) { await noteHiddenEdits(by: upload) }
-        if let last = implied.last {
-            let names = implied.map(\.task).distinct.map(name)
+        if let steps = implied.map(\.task).distinct.nonEmpty {
+            let commands = steps.filter { !isMerged($0) }.map { "client cp \($0.suffix(12)):" }
             notices.append(
-                "the task starts from the files of \(names.abridged); those come here only with 'client cp', "
-                    + "as in: client cp \(last.task):")
+                "the task starts from the files of \(steps.map(name).abridged); "
+                    + (commands.count > 3 || commands.isEmpty
+                        ? "'client cp' brings those here"
+                        : "to have those here, run: \(commands.joined(separator: "; "))"))
         }
         let replaced = Set(implied.filter { $0.condition == nil }.map(\.task))
-        return given.filter { $0.upload == nil && ($0.condition != nil || !replaced.contains($0.task)) } + uploads
+        return given.filter {
+            $0.upload == nil && ($0.condition != nil || !replaced.contains($0.task))
+        } + uploads
     }
 
     /// The uploads that give all steps behind some dependencies, sorted by age.
@@ -74,7 +80,9 @@ package struct Steps {
                 known[next.task] = .some(task)
                 if isStep(task) { due += Self.uploads(for: task?.spec?.dependencies ?? []) }
                 if task == nil, !parents.contains(next.task), !isMerged(next.task) {
-                    notices.append("the earlier step \(next.task) is no longer kept, so the task lacks its files")
+                    notices.append(
+                        "the earlier step \(next.task) is no longer kept, so the task lacks its files"
+                    )
                 }
             }
             let task = known[next.task] ?? nil
@@ -103,16 +111,21 @@ package struct Steps {
         let uploading = Set(dependencies.filter { $0.upload != nil }.map(\.task))
         return dependencies.compactMap {
             let condition = $0.condition == Dependency.Condition.success.name ? nil : $0.condition
-            guard $0.upload != nil || condition == nil && !uploading.contains($0.task) else { return nil }
+            guard $0.upload != nil || condition == nil && !uploading.contains($0.task) else {
+                return nil
+            }
             return DependencyView(task: $0.task, condition: condition, upload: $0.upload ?? "")
         }
     }
 
     private func isStep(_ task: TaskView?) -> Bool {
-        task?.spec?.files != nil && task?.submitter == user && task?.spec?.resultFolder == project.top
+        task?.spec?.files != nil && task?.submitter == user
+            && task?.spec?.resultFolder == project.top
     }
 
-    private func isMerged(_ id: String) -> Bool { origins.knows(Self.mergeFact(of: id, in: project.top)) }
+    private func isMerged(_ id: String) -> Bool {
+        origins.knows(Self.mergeFact(of: id, in: project.top))
+    }
 
     /// Whether a step has files or may get some; names one whose files are gone.
     private mutating func hasFiles(_ id: String) -> Bool {
@@ -121,7 +134,9 @@ package struct Steps {
             return task.state != .complete || task.array != nil || task.spec?.delete == true
                 || task.allOutputs.contains { $0.files != nil || $0.error != nil }
         }
-        if !isMerged(id) { notices.append("the task lacks the files of \(name(of: id)): \(task.lossText)") }
+        if !isMerged(id) {
+            notices.append("the task lacks the files of \(name(of: id)): \(task.lossText)")
+        }
         return false
     }
 
@@ -131,12 +146,16 @@ package struct Steps {
 
     /// Names the files that the user has edited since a step was submitted, and that it has written too.
     private mutating func noteHiddenEdits(by upload: DependencyView) async {
-        guard let task = known[upload.task] ?? nil, task.array?.chunks ?? 0 <= Self.comparedChunksMax,
-            let since = MergeOptions.submissionTime(of: task.id), let top = try? TreePath(upload.upload ?? "")
+        guard let task = known[upload.task] ?? nil,
+            task.array?.chunks ?? 0 <= Self.comparedChunksMax,
+            let since = MergeOptions.submissionTime(of: task.id),
+            let top = try? TreePath(upload.upload ?? "")
         else { return }
         var parts = task.storedParts
         if task.array != nil {
-            try? await task.forEachEndedChunk(api.connection) { parts += $0.map { ResultPart($0, of: task.id) } }
+            try? await task.forEachEndedChunk(api.connection) {
+                parts += $0.map { ResultPart($0, of: task.id) }
+            }
         }
         let reader = PartReader(api)
         let written = try? await reader.blocking { [parts] in
@@ -153,12 +172,21 @@ package struct Steps {
         }
         var hidden = PathTally()
         for path in (written ?? []).sorted()
-        where !"\(path)".lies(in: ".git") && !path.isBytecode && origins.isEdited(path, in: project.top, since: since) {
+        where !"\(path)".lies(in: ".git") && !path.isBytecode
+            && origins.isEdited(path, in: project.top, since: since)
+        {
             hidden.add(path)
         }
         guard let names = hidden.text else { return }
         notices.append(
             "the task will see the version from \(name(of: task.id)), and not your later edit, of \(names); to "
                 + "use yours, run 'client cp \(task.id):', and then name that step with --after")
+    }
+}
+
+extension SpecView {
+    /// The parents all of whose files a project's task started from.
+    var wholeParents: [String] {
+        atHome == true ? (dependencies ?? []).filter { $0.upload == "" }.map(\.task) : []
     }
 }

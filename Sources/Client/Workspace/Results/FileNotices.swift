@@ -1,7 +1,6 @@
 package import APIClient
 import Console
 package import ControlAPI
-import Foundation
 import Model
 
 /// Prints the nodes' notices about a task's or an array's results, without duplicates.
@@ -24,7 +23,6 @@ package struct FileNotices {
         where shown.insert(notice).inserted {
             Output.notice("\(task.map { "task \($0): " } ?? "")\(notice)")
         }
-        if isAttached { Output.notice(remarks.homeAdvice) }
     }
 
     /// Prints the chunks' notices that were not shown yet.
@@ -38,10 +36,8 @@ package struct FileNotices {
     package func showRemarks(of array: String, _ connection: Connection, hasFiles: Bool) async {
         guard hasRemarks else { return }
         let view = try? await connection.task(array)
-        for remark in view?.remarks ?? [] where remark.isNews(hasFiles: hasFiles) {
-            Output.notice(remark.message)
-        }
-        Output.notice(view?.remarks.homeAdvice)
+        let remarks = (view?.remarks ?? []).filter { $0.isNews(hasFiles: hasFiles) }
+        for remark in remarks { Output.notice(remark.message) }
     }
 }
 
@@ -69,24 +65,18 @@ extension TaskView {
     private static let namedRanksMax = 5
 }
 
-extension [RemarkView] {
-    /// In a project, how to keep the files that a task has left in the home, if a remark names one.
-    fileprivate var homeAdvice: String? {
-        guard let stray = first(where: { $0.cause == OutputRemark.Cause.strayFiles.rawValue }),
-            let home = UserHome(ProcessInfo.processInfo.environment), let project = try? Project.find(),
-            stray.message.contains("'\(home.real)/"), !stray.message.contains(project.top)
-        else { return nil }
-        return "to get what a task writes in your home, name that folder with --home-path"
-    }
-}
-
 extension RemarkView {
     /// Whether an attached run prints the remark; false if its download reports the same.
     fileprivate func isNews(hasFiles: Bool) -> Bool {
         switch OutputRemark.Cause(rawValue: cause) {
         case .deletedInputs: false
         case .noResult: hasFiles
-        case .memoryKill, .killedWriter, .strayFiles, .missingLocale, .processLimit, nil: true
+        // Many tools write their settings at every start, so those are named once for each project.
+        case .homeSettings:
+            !Memo.advice.add([(try? Project.find())?.key(for: message) ?? message]).isEmpty
+        case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
+            nil:
+            true
         }
     }
 }

@@ -99,7 +99,8 @@ struct TaskResults {
             } ?? "the files that it created or changed in /work"
         let isSent = !path.isEmpty && task.spec?.files?.inputs != nil
         return ClientFailure(
-            "\(subject); it keeps only \(kept)" + (isSent ? "; for a file that was sent, add --inputs" : ""))
+            "\(subject); it keeps only \(kept)"
+                + (isSent ? "; for a file that was sent, add --inputs" : ""))
     }
 
     private mutating func take(_ checkpoint: CheckpointView) {

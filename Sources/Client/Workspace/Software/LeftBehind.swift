@@ -110,6 +110,20 @@ package struct LeftBehind: Sendable {
             }
             return ("\(thing) was not sent; to send it, add: \(option)", option)
         }
+        return searchedFolder(in: output, since: nanoseconds)
+    }
+
+    /// A folder in the home that an error lists on a line of its own, as NLTK does with those it has searched.
+    private func searchedFolder(in output: String, since start: Int64) -> (
+        text: String, option: String?
+    )? {
+        guard Self.signs.contains(where: output.lowercased().contains) else { return nil }
+        for name in output.split(whereSeparator: \.isNewline).flatMap({ Self.names(in: String($0)) }
+        )
+        where LocalPath(name).type == S_IFDIR && Self.existed(name, at: start, in: folder) {
+            guard let option = homeOption(name) else { continue }
+            return ("\(Shell.quoted(name)) was not sent; to send it, add: \(option)", option)
+        }
         return nil
     }
 
@@ -219,7 +233,8 @@ package struct LeftBehind: Sendable {
         var wanted = LocalPath(real).type == S_IFDIR ? path : LocalPath(path).parent.path
         // A program needs its folder on PATH, which only --with gives.
         if LocalPath(wanted).name != "bin", !path.contains(".so"),
-            let option = [wanted, LocalPath(real).parent.path, real].lazy.compactMap(homeOption).first
+            let option = [wanted, LocalPath(real).parent.path, real].lazy.compactMap(homeOption)
+                .first
         {
             return (Shell.quoted(path), option)
         }

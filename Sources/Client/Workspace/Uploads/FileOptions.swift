@@ -46,7 +46,10 @@ package struct FileOptions {
                 run: "--with-env cannot be combined with --without-env; omit one of them")
         }
         guard project != nil || homePaths.isEmpty else {
-            throw ClientFailure(run: "--home-path: only a project's task has your home; see 'client init', or use --upload")
+            throw ClientFailure(
+                run:
+                    "--home-path: only a project's task has your home; see 'client init', or use --upload"
+            )
         }
         guard project != nil || !clearsCache else {
             throw ClientFailure(
@@ -72,7 +75,9 @@ package struct FileOptions {
     private func checkReturn(of spec: SpecView) throws {
         if !returnsFiles, follows || apart != nil {
             throw ClientFailure(
-                run: "\(follows ? "--follow" : "--apart"): no files come back outside a project; add --here or --download")
+                run:
+                    "\(follows ? "--follow" : "--apart"): no files come back outside a project; add --here or --download"
+            )
         }
         guard let apart else { return }
         let causes: KeyValuePairs = [
@@ -80,9 +85,12 @@ package struct FileOptions {
             "needs an array; add --grid NAME=VALUES or --array INDICES": spec.array == nil,
             "cannot be combined with --chunk, since the members of a chunk share their files":
                 spec.array?.chunk ?? 1 > 1,
-            "cannot be combined with --delete, since it leaves your own files alone": spec.delete == true,
+            "cannot be combined with --delete, since it leaves your own files alone": spec.delete
+                == true,
         ]
-        if let (cause, _) = causes.first(where: \.value) { throw ClientFailure(run: "--apart \(cause)") }
+        if let (cause, _) = causes.first(where: \.value) {
+            throw ClientFailure(run: "--apart \(cause)")
+        }
     }
 
     /// A pattern without a leading `/work/`.

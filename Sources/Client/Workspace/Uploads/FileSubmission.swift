@@ -44,13 +44,17 @@ package struct FileSubmission {
 
     /// What is done with the task's files when it has ended.
     package var fileReturn: FileReturn {
-        var destination = Download.Destination(path: files.apart ?? files.top, isApart: files.apart != nil)
+        var destination = Download.Destination(
+            path: files.apart ?? files.top, isApart: files.apart != nil)
         if !destination.isApart {
-            (destination.cache, destination.comparison) = (plan.mirrorsFolder ? cache : nil, comparison)
+            (destination.cache, destination.comparison) = (
+                plan.mirrorsFolder ? cache : nil, comparison
+            )
         }
         if plain.spec.atHome == true {
             destination.home =
-                destination.isApart ? HomeTargets(paths: [], staysInside: true) : HomeTargets(paths: plan.homePaths)
+                destination.isApart
+                ? HomeTargets(paths: [], staysInside: true) : HomeTargets(paths: plan.homePaths)
         }
         return FileReturn(
             api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
@@ -97,11 +101,15 @@ package struct FileSubmission {
             } catch _ where hasLeftUploads && !Task.isCancelled {}
         } while hasLeftUploads
         guard let checkout = try await checkout else { return }
-        (request.spec.localCommit, request.spec.localChanges) = (checkout.commit, checkout.hasChanges ? true : nil)
+        (request.spec.localCommit, request.spec.localChanges) = (
+            checkout.commit, checkout.hasChanges ? true : nil
+        )
     }
 
     private static func checkout(of folder: String) -> GitCheckout? {
-        guard LocalPath(folder).ancestry.contains(where: { Files.exists("\($0)/.git") }) else { return nil }
+        guard LocalPath(folder).ancestry.contains(where: { Files.exists("\($0)/.git") }) else {
+            return nil
+        }
         return GitCheckout(of: folder, environment: ProcessInfo.processInfo.environment)
     }
 

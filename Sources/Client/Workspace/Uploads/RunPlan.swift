@@ -30,7 +30,7 @@ package struct RunPlan {
     ///
     /// - Parameters:
     ///   - given: The spec from the options.
-    ///   - files: The file options.
+    ///   - options: The file options.
     ///   - folder: The current folder.
     ///   - variables: The shell's variables.
     ///   - choosesVariables: Whether to send shell variables; a Slurm job has its own rules.
@@ -46,9 +46,8 @@ package struct RunPlan {
         var (spec, shell, added, notices) = (given, variables, [String](), [String]())
         var (files, tool) = (options, String?.none)
         // pyenv's shims choose their Python here, so they need the task's own setting.
-        for (name, value) in (given.environment ?? []).compactMap(\.keyAndValue) where name == "PYENV_VERSION" {
-            shell[name] = value
-        }
+        let own = given.environment?.compactMap(\.keyAndValue).last { $0.key == "PYENV_VERSION" }
+        if let own { shell[own.key] = own.value }
         let age = files.project == nil ? nil : try await cluster.homeRefusal()
         let isAtHome = files.project != nil && age == nil
         if files.here, !files.withoutEnv, !hasOwnRoot,
@@ -66,9 +65,7 @@ package struct RunPlan {
             home = HomePlan(
                 of: project, in: user,
                 words: ArgumentPaths.parts(of: spec.command) + Self.values(of: given))
-            if !files.withoutEnv, let warning = home?.chooseModels(shell) {
-                notices.append(warning)
-            }
+            if !files.withoutEnv { notices += [home?.chooseModels(shell)].compactMap { $0 } }
             choice.models = home?.models.parts(in: user) ?? []
         }
         var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
@@ -76,11 +73,7 @@ package struct RunPlan {
         if !isAtHome, let first = software?.folders.first,
             let refusal = try await cluster.softwareRefusal()
         {
-            guard !files.namesSoftware else {
-                var failure = ClientFailure(refusal, code: 125)
-                failure.consequence = "no task was submitted"
-                throw failure
-            }
+            guard !files.namesSoftware else { throw Self.failure(refusal) }
             notices.append("the environment \(first.path) is not sent: \(refusal)")
             software = nil
         }
@@ -134,10 +127,14 @@ package struct RunPlan {
             if let home {
                 visible.add(home.paths, in: home.home)
                 try uploads.add(home.paths, for: spec)
-                leftBehind.homeOption = { [visible] in HomePaths.option(for: $0, in: home.home, visible) }
+                leftBehind.homeOption = { [visible] in
+                    HomePaths.option(for: $0, in: home.home, visible)
+                }
             } else if let path = files.homePaths.first {
                 throw ClientFailure(
-                    run: "\(Shell.quoted(path)) cannot be part of the run, since \(age ?? "HOME names no usable folder")")
+                    run:
+                        "\(Shell.quoted(path)) cannot be part of the run, since \(age ?? "HOME names no usable folder")"
+                )
             }
             settle(in: project, files, onNodes: onNodes, age: age)
             export(shell, visible, given: given)
@@ -177,6 +174,12 @@ package struct RunPlan {
         ]
     }
 
+    private static func failure(_ refusal: String) -> ClientFailure {
+        var failure = ClientFailure(refusal, code: 125)
+        failure.consequence = "no task was submitted"
+        return failure
+    }
+
     /// The values of the user's own variables, and of a grid.
     private static func values(of spec: SpecView) -> [String] {
         (spec.environment ?? []).compactMap { $0.keyAndValue?.value }
@@ -210,7 +213,8 @@ package struct RunPlan {
         (self.variables, leftBehind.exported) = (exported, exported)
         arguments = ArgumentPaths(
             visible: visible, plan: uploads, home: shell["HOME"],
-            hasCache: spec.cacheGeneration != nil, values: Self.values(of: given), userHome: home?.home)
+            hasCache: spec.cacheGeneration != nil, values: Self.values(of: given),
+            userHome: home?.home)
     }
 
     /// Warnings about what a project's task will lack; call after the files have been walked.
@@ -222,7 +226,8 @@ package struct RunPlan {
         let outside = arguments?.lines ?? []
         // An old node explains each run whose paths are not sent, and not only the first.
         let first = firstNotices.filter {
-            home == nil && !outside.isEmpty || !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
+            home == nil && !outside.isEmpty
+                || !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
         }
         return first + [home?.modelNotice].compactMap { $0 } + (staying ?? [])
             + outside

@@ -101,7 +101,8 @@ package struct UploadPlan: Sendable {
         // A checkout's .git goes as the project's does, without logins.
         var (own, repositories) = (paths.sources, [PackSource]())
         for (index, source) in own.enumerated() {
-            guard let rules = sources[0].ignoreContext, let place = try? TreePath("\(source.destination)/.git"),
+            guard let rules = sources[0].ignoreContext,
+                let place = try? TreePath("\(source.destination)/.git"),
                 let git = RepositoryUpload.source(at: "\(source.path)/.git", to: place, in: rules)
             else { continue }
             own[index].omittedPaths = [place]

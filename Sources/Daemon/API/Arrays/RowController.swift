@@ -54,7 +54,8 @@ struct RowController: Sendable {
         }
         let grid = try? Grid(task.spec.grid)
         let indices = array.indices[positions.lowerBound]...array.indices[positions.upperBound - 1]
-        let numbers = positions.lowerBound / array.chunkSize...(positions.upperBound - 1) / array.chunkSize
+        let numbers =
+            positions.lowerBound / array.chunkSize...(positions.upperBound - 1) / array.chunkSize
         var batches = ChunkBatches(numbers, of: task.id, driver)
         while let chunks = try await batches.next(atMost: Self.readsMax) {
             var rows = await withTaskGroup(of: [RowView].self) { group in
@@ -76,7 +77,8 @@ struct RowController: Sendable {
         var (row, line) = (RowView(task), LastLine())
         guard task.started != nil, task.mayHaveOutput else { return row }
         do {
-            try await source.scan(task.token, from: .lastLines(Self.lineCount, of: nil)) { entries in
+            try await source.scan(task.token, from: .lastLines(Self.lineCount, of: nil)) {
+                entries in
                 for entry in entries { line.add(entry) }
                 return true
             }
@@ -96,13 +98,17 @@ struct RowController: Sendable {
             row.index = chunk.indices[0]
             return [row]
         }
-        var (log, lines) = (ChunkLog(memberCount: count), Array(repeating: LastLine(), count: count))
+        var (log, lines) = (
+            ChunkLog(memberCount: count), Array(repeating: LastLine(), count: count)
+        )
         var (started, failure) = (WallTime?.none, String?.none)
         do {
             if status.started != nil {
                 try await source.scan(status.token) { entries in
                     for event in log.read(entries) {
-                        if case .output(let position, let entry) = event { lines[position].add(entry) }
+                        if case .output(let position, let entry) = event {
+                            lines[position].add(entry)
+                        }
                         if case .started(_, let time) = event { started = time }
                     }
                     return true
@@ -129,7 +135,8 @@ extension RowView {
         self.init(state: RunState(task.state.rawValue))
         exitCode = task.exit?.code
         memoryPeak = task.usage.flatMap { $0.memoryPeakBytes > 0 ? $0.memoryPeakBytes : nil }
-        let end = task.state == .running ? NodeDriver.wallTime : task.attempts.last?.ended ?? task.ended
+        let end =
+            task.state == .running ? NodeDriver.wallTime : task.attempts.last?.ended ?? task.ended
         guard task.state == .running || task.state.isTerminal, let start = task.started, let end
         else { return }
         seconds = Double(max(end.milliseconds - start.milliseconds, 0)) / 1_000

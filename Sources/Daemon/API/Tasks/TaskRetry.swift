@@ -102,7 +102,8 @@ struct TaskRetry: Sendable {
         let after = SpecView(spec)
         if changes.view.notBefore != nil { notices.removeAll { $0.contains("the start time") } }
         for (noun, list) in [("constraint", \SpecView.constraints), ("resource", \.resources)] {
-            for old in before[keyPath: list] ?? [] where after[keyPath: list]?.contains(old) != true {
+            for old in before[keyPath: list] ?? [] where after[keyPath: list]?.contains(old) != true
+            {
                 notices.append("dropped the \(noun) \(old); to keep it, give it again")
             }
         }

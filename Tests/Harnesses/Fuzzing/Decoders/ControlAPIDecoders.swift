@@ -69,6 +69,7 @@ enum ControlAPIDecoders {
         json(ResultsView.Amount.self),
         json(ResultsView.Removal.self),
         json(RetryRequest.self),
+        json(RowView.self),
         json(RunningChunksView.self),
         json(RunningChunksView.Attempt.self),
         json(ScheduleRunView.self),

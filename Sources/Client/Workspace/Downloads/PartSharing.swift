@@ -1,0 +1,116 @@
+import Console
+import ControlAPI
+import FileTrees
+import Glibc
+import Model
+import OperatingSystem
+
+/// The merge options by which the ranks of a task, or the chunks of an array, share one destination.
+final class PartSharing {
+    private let task: TaskView
+    private let isApart: Bool
+    private let local: LocalMerge
+    private lazy var grid = try? task.spec?.checkedGrid()
+    private lazy var runFolders = RunFolders()
+    /// The download's start time; older local files can't be from another rank or chunk.
+    private lazy var startNanoseconds = Self.nextFileTime()
+
+    private var noun: String { task.ranks == nil ? "member" : "rank" }
+
+    init(of task: TaskView, isApart: Bool, _ local: LocalMerge) {
+        (self.task, self.isApart, self.local) = (task, isApart, local)
+    }
+
+    /// Merges into a copy that an earlier part has created, instead of nesting another in it.
+    func join(_ path: String, _ options: inout MergeOptions) throws {
+        guard LocalPath(path).linkTarget == nil || LocalPath(path).type != S_IFDIR else {
+            throw ClientFailure(
+                "another \(noun) has made \(path) a link to a folder; copy them into a "
+                    + "new folder, whose name ends with a slash")
+        }
+        options.takesContent = true
+    }
+
+    /// Lets a rank or chunk replace its own files and old ones, but not those of the others.
+    func share(
+        _ options: inout MergeOptions, of part: ResultPart, force: Bool,
+        in destination: Download.Destination,
+        _ manifest: TreeManifest, _ reader: PartReader, _ source: BlobDownloader
+    ) throws {
+        guard let (_, indices) = part.share else { return }
+        options.group = options.author
+        options.author += " \(indices)"
+        // Cap the overwrite cutoff at the download's start. Otherwise, if the task ID's timestamp
+        // is in the future, one part could overwrite another's file.
+        let start = startNanoseconds
+        options.unchangedSinceNanoseconds =
+            force ? start : options.unchangedSinceNanoseconds.map { min($0, start) }
+        let replaced = try reader.replacedFiles(of: part, manifest)
+        options.isExcluded = { [local, isExcluded = options.isExcluded] path in
+            if isExcluded(path) { return true }
+            if replaced.contains(path) { local.retried.add(path) }
+            return replaced.contains(path)
+        }
+        let values = UInt32(indices).flatMap { task.ranks == nil ? grid?.text(of: $0) : nil }
+        let advice = task.ranks == nil && !isApart ? ConflictLines.apartAdvice : nil
+        options.conflict = { [local, noun] in
+            local.conflicts.add(
+                $0, change: "another \(noun) wrote too, or which has changed here",
+                version: "the version of \(part.label)" + (values.map { " (\($0))" } ?? ""),
+                advice: advice)
+        }
+        if let unstored = part.unstored, unstored.error == nil {
+            local.partialParts.append(part.label)
+        }
+        // The cache is slow to load and save, so use it only if a file will be replaced.
+        guard let cache = destination.cache else { return }
+        try manifest.forEachEntry(from: source) { entry in
+            guard options.cache == nil, entry.kind != .folder else { return }
+            let name = FileName(Array("\(destination.path)/".utf8) + entry.path.bytes)
+            if Descriptor.workingDirectory.rawStatus(of: name) != nil { options.cache = cache }
+        }
+    }
+
+    /// Keeps a member's run folders whole, beside those that another member has made.
+    func separateRunFolders(
+        _ options: inout MergeOptions, of part: ResultPart, in destination: Download.Destination,
+        _ manifest: TreeManifest, _ source: BlobDownloader
+    ) throws {
+        guard !isApart, let member = part.members(in: task)?.prefix(while: \.isNumber) else {
+            return
+        }
+        let sweep = task.array?.retryOf?.first ?? task.member?.array ?? task.id
+        let taken = try runFolders.taken(
+            in: manifest, source, below: options.subpath, by: "\(member)",
+            of: "\(sweep) \(LocalPath(destination.path).destination)", local.origins
+        ).filter { !options.isExcluded($0) }
+        guard !taken.isEmpty else { return }
+        if part.share == nil { options.conflictSuffix += "-\(member)" }
+        if taken.contains(options.subpath) {
+            guard !options.takesContent, !destination.namesCopy else { return }
+            options.name = (options.name ?? options.subpath.name) + options.conflictSuffix.utf8
+        }
+        (options.separateFolders, options.cache) = (taken.filter { $0 != options.subpath }, nil)
+        for path in taken { local.noteSeparated(HomeTargets.shown(path) + options.conflictSuffix) }
+    }
+
+    /// Waits for the next tick of the clock that stamps files, and returns it in Unix nanoseconds.
+    private static func nextFileTime() -> Int64 {
+        func now() -> Int64 {
+            var time = timespec()
+            clock_gettime(CLOCK_REALTIME_COARSE, &time)
+            return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
+        }
+        let first = now()
+        while now() == first { usleep(500) }
+        return now()
+    }
+}
+
+extension ResultPart {
+    /// The indices of the members that wrote the part; `nil` outside an array.
+    func members(in task: TaskView) -> String? {
+        if case .chunk(_, let indices) = writer { return indices }
+        return task.member.map { "\($0.index)" }
+    }
+}
