@@ -288,6 +288,25 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --delete --here true
                 """#),
         OptionSample(
+            testDescription: "a project at its own path",
+            request: #"""
+                {"command":["true"],"files":{},"local_paths":["/p"],"delete":true,\#
+                "local_home":"/h","at_home":true,"home_paths":["d"],"home_link":"/l",\#
+                "cache_generation":2,"local_commit":"ab","local_changes":true}
+                """#,
+            wire: #"""
+                TgEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAABdBAECL3BeAQFfAwIvaHwBAX4D\#
+                AQFkfwMCL2yBAQECgwEDAmFihQEBAQ==
+                """#,
+            shown: #"""
+                {"at_home":true,"cache_generation":2,"command":["true"],"cpus":0.1,"delete":true,\#
+                "files":{},"grace_seconds":10,"home_link":"/l","home_paths":["d"],\#
+                "local_changes":true,"local_commit":"ab","local_home":"/h","local_paths":["/p"],\#
+                "memory":67108864,"network":"none","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: "client run --delete --here true"),
+        OptionSample(
             testDescription: "the index as an argument",
             request: #"{"command":["echo","{}"],"array":{"indices":"1-2"},"index_argument":true}"#,
             wire: "MwEJAgRlY2hvAnt9BQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPgsBAQEBAAABgCDoB3ABAQ==",

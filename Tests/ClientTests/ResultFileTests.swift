@@ -45,6 +45,7 @@ import Testing
         ("epoch,loss\n0,9\n1,\n", "epoch=1"),
         ("a,b,c\n1,2,3\n4,5", "has 2 cells in its last row, under 3 headings"),
         ("a,b\n", "has no row of numbers"),
+        ("// best\n{\"a\": 1, \"b\": 2}", "a=1 b=2"), ("a,b\n-,s\n1,2\n", "a=1 b=2"),
     ])
     func `a file has these numbers`(text: String, expected: String) {
         #expect(read(Array(text.utf8)) == expected)

@@ -46,6 +46,9 @@ import Testing
         if again.deletesLocally {
             (again.localPaths, again.localHome) = (spec.localPaths, spec.localHome)
             again.localVariables = spec.localVariables
+            (again.livesAtHome, again.homePaths) = (spec.livesAtHome, spec.homePaths)
+            (again.homeLink, again.cacheGeneration) = (spec.homeLink, spec.cacheGeneration)
+            (again.localCommit, again.hasLocalChanges) = (spec.localCommit, spec.hasLocalChanges)
         }
         // These fields also depend on the current folder.
         (again.localFolder, again.localOptions) = (spec.localFolder, spec.localOptions)

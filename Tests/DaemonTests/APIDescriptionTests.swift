@@ -196,6 +196,11 @@ import Testing
         (change.isDefault, change.limits, change.unlimited, change.unset) = (false, amounts, [], [])
         var limits = LimitsView(defaults: amounts, submitters: [])
         limits.warnings = []
+        var retry = RetryRequest(id: "i", ack: "1", fresh: true, from: "f")
+        retry.changes = RetryChanges()
+        var row = RowView(state: .complete)
+        (row.index, row.values, row.entry, row.exitCode) = (1, [], "e", 0)
+        (row.seconds, row.memoryPeak, row.lastLine, row.logError) = (1, 1, "l", "e")
         let samples: [String: any Encodable] = [
             "DrainRequest": DrainRequest(deadlineSeconds: 1, force: true, reason: "r"),
             "Drain": DrainView(state: "s", reason: "r", since: "t", deadline: "t"),
@@ -221,7 +226,7 @@ import Testing
                 command: "c"),
             "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
             "SubmitterUsage": SubmitterUsage(submitter: "s"),
-            "Retry": RetryRequest(id: "i", ack: "1", fresh: true, from: "f"),
+            "Retry": retry, "Row": row,
             "Fetched": FetchedRequest(trees: [], chunks: []),
             "Cancel": CancelRequest(names: [], labels: [], submitter: "s"),
             "CancelFrame": CancelFrame(ids: [], count: 0, error: "e"),

@@ -66,18 +66,24 @@ struct SoftwareMountTests {
         }
     }
 
+    @Test func `a sent folder may lie inside another`() async throws {
+        try await RunnerBench.run { bench in
+            var nested = try task(bench, "/root/bin/tool; /root/inner/bin/tool", at: "/root")
+            let outer = try #require(nested.software?.folders.first)
+            nested.software?.folders.append(.init(path: "/root/inner", tree: outer.tree))
+            #expect(
+                try await bench.complete(nested).text == "/root/bin/tool\n/root/inner/bin/tool\n")
+        }
+    }
+
     @Test func `what cannot be put in place fails the task, and says why`() async throws {
         try await RunnerBench.run { bench in
             var lacking = try task(bench, "", at: "/opt/tools")
             lacking.software?.systemFiles = ["/usr/bin/python0"]
             var covered = try task(bench, "", at: "/opt/tools", links: ["/srv/p": "/work"])
             covered.options.tmpfs = [TmpfsMount(target: "/srv")]
-            var nested = try task(bench, "", at: "/root")
-            let outer = try #require(nested.software?.folders.first)
-            nested.software?.folders.append(.init(path: "/root/inner", tree: outer.tree))
             let rows: [(TaskSpec, String)] = [
                 (lacking, "needs /usr/bin/python0"), (covered, "would hide the link at /srv/p"),
-                (nested, "has /root read-only"),
                 (try task(bench, "", at: "/opt/p", links: ["/opt/p": "/proc"]), "cannot mount"),
                 (try task(bench, "", at: "/opt/t", links: ["/work/src": "/work"]), "of its own"),
                 (try task(bench, "", at: "/work/src/own"), "has a file there"),

@@ -13,10 +13,15 @@ package struct OutputMarks: Hashable, Sendable {
     ///
     /// They count as results, but another chunk's or rank's own content wins.
     package var carried: Set<TreePath> = []
+    /// The `carried` files that the task wrote again with the same content; empty past `rewrittenMax`.
+    package var rewritten: Set<TreePath> = []
 
+    /// The most paths in `rewritten`.
+    package static let rewrittenMax = 10_000
     private static let deletedFolder = TreePath(unchecked: Array("deleted".utf8))
     private static let unchangedFolder = TreePath(unchecked: Array("unchanged".utf8))
     private static let carriedFolder = TreePath(unchecked: Array("carried".utf8))
+    private static let rewrittenFolder = TreePath(unchecked: Array("rewritten".utf8))
 
     /// Marks nothing.
     package init() {}
@@ -28,6 +33,7 @@ package struct OutputMarks: Hashable, Sendable {
             if let path = entry.path.relative(to: Self.deletedFolder) { deleted.insert(path) }
             if let path = entry.path.relative(to: Self.unchangedFolder) { unchanged.insert(path) }
             if let path = entry.path.relative(to: Self.carriedFolder) { carried.insert(path) }
+            if let path = entry.path.relative(to: Self.rewrittenFolder) { rewritten.insert(path) }
         }
     }
 
@@ -53,7 +59,7 @@ package struct OutputMarks: Hashable, Sendable {
         var listing = FileListing()
         let kinds = [
             (Self.deletedFolder, deleted), (Self.unchangedFolder, unchanged),
-            (Self.carriedFolder, carried),
+            (Self.carriedFolder, carried), (Self.rewrittenFolder, rewritten),
         ]
         for (folder, paths) in kinds {
             for path in paths.map({ folder.appending($0.bytes[...]) })

@@ -45,11 +45,12 @@ struct CompanionSet {
     /// Whether one of the files has changed, or a program holds a lock on it.
     func isInUse(isUnchanged: (FileStatus) -> Bool) -> Bool {
         ([main] + companions.map { ($0.name, $0.status) }).contains {
-            !isUnchanged($0.status) || isLocked($0.name)
+            !isUnchanged($0.status) || Self.isLocked($0.name, in: folder)
         }
     }
 
-    private func isLocked(_ name: [UInt8]) -> Bool {
+    /// Whether a program holds a lock on a file.
+    static func isLocked(_ name: [UInt8], in folder: Descriptor) -> Bool {
         guard let file = folder.openFile(FileName(name)) else { return false }
         var lock = flock()
         lock.l_type = Int16(F_WRLCK)

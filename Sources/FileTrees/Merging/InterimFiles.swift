@@ -39,6 +39,9 @@ package final class InterimFiles {
     private var withheld: Set<[UInt8]> = []
     private var untold = PathTally()
 
+    /// The largest local file that is backed up by a copy, so that it can grow in place.
+    private static let copiedSizeBytesMax: UInt64 = 1 << 30
+
     /// Begins with no files; `origins` must be that of the merges.
     package init(_ origins: FileOrigins) { self.origins = origins }
 
@@ -103,6 +106,7 @@ package final class InterimFiles {
         note: (MergeNote) -> Void
     ) throws {
         defer { origins.save() }
+        try reclaimDatabases(of: writer, note: note)
         let gone = (records[writer] ?? [:]).filter {
             listing.items[$0.key]?.entry.kind != $0.value.item.entry.kind
         }
@@ -167,10 +171,36 @@ package final class InterimFiles {
             if origins.wasDownloaded(status, by: options.author) { return true }
             if try adopt(status, for: record, options) { return true }
         }
-        if withheld.insert(local).inserted {
-            untold.add(local.starts(with: "./".utf8) ? Array(local.dropFirst(2)) : local)
-        }
+        withhold(local)
         return false
+    }
+
+    private func withhold(_ local: [UInt8]) {
+        guard withheld.insert(local).inserted else { return }
+        untold.add(local.starts(with: "./".utf8) ? Array(local.dropFirst(2)) : local)
+    }
+
+    /// Backs up the databases that a reader has changed by applying their journals, and takes them back.
+    private func reclaimDatabases(of writer: Int, note: (MergeNote) -> Void) throws {
+        let own = records[writer] ?? [:]
+        for path in Set(own.keys.compactMap(\.database)).sorted() {
+            let set = ([path] + path.journals).compactMap { own[$0] }
+            guard let main = own[path], writers[main.local] == writer,
+                let (parent, name) = try? Self.split(main.local),
+                !CompanionSet.isLocked(name, in: parent.file)
+            else { continue }
+            for record in set {
+                let status = Self.status(of: record.local)
+                if let status, origins.wasDownloaded(status, by: record.site.author) { continue }
+                // The next round writes it again.
+                records[writer]?[record.item.entry.path]?.item.extents = []
+                guard status?.kind == .file else { continue }
+                note(.replaced(Self.text(record.local), keptIn: try backUp(record).folder))
+                if let linked = Self.status(of: record.local) {
+                    origins.recordDownload(linked, by: record.site.author)
+                }
+            }
+        }
     }
 
     /// Backs up a local file that has not changed since the submission, and makes it the run's own.
@@ -184,8 +214,12 @@ package final class InterimFiles {
                 || options.yields(status)
         else { return false }
         let isSpare = origins.isReplaceable(status) && !options.keepsOthers
-        let (path, folder) = try backUp(record)
-        // The backup's hard link has changed the ctime.
+        let mayGrow =
+            status.kind == .file && status.sizeBytes < record.item.entry.sizeBytes
+            && status.sizeBytes <= Self.copiedSizeBytesMax
+        let (path, folder) = try backUp(record, copies: mayGrow)
+        // The ledger needs a ctime other than the mtime, as a hard link leaves it.
+        if mayGrow { chown(FileName(record.local).text, .max, .max) }
         guard let linked = Self.status(of: record.local), linked.sizeBytes == status.sizeBytes,
             linked.modifiedNanoseconds == status.modifiedNanoseconds
         else { return false }
@@ -214,18 +248,19 @@ package final class InterimFiles {
             if let status = Self.status(of: copy), origins.wasDownloaded(status, by: author) {
                 unlink(conflict.savedAs)
             }
-            let local = Array(conflict.path.utf8)
-            if withheld.insert(local).inserted { untold.add(local) }
+            withhold(Array(conflict.path.utf8))
         }
         try TreeUnpacker.merge(manifest.tree.digest, from: source, into: path, options: options)
     }
 
-    private func backUp(_ record: Record) throws(FileTreeError) -> (path: [UInt8], folder: String) {
+    private func backUp(_ record: Record, copies: Bool = false) throws(FileTreeError) -> (
+        path: [UInt8], folder: String
+    ) {
         let (parent, name) = try Self.split(record.local)
         let destination = record.site.destination
         return try record.site.replaced.store(
             name, in: parent, as: destination.names(of: record.item.entry.path),
-            below: destination.folder)
+            below: destination.folder, copies: copies)
     }
 
     /// Puts a backup in its old place, where any result may replace it.

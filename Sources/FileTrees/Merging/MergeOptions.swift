@@ -67,6 +67,11 @@ package struct MergeOptions {
     /// Takes the whole tree, and replaces nothing.
     package init() {}
 
+    /// Whether a later step wrote a file in the folder that was uploaded.
+    func isOutdated(by local: FileStatus) -> Bool {
+        comparison != nil && origins.isFromStep(after: group ?? author, local)
+    }
+
     /// Whether a download wrote a local file that the author has seen: an upload, or an ancestor's result.
     func yields(_ local: FileStatus) -> Bool {
         origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
@@ -106,6 +111,8 @@ package enum MergeNote: Hashable, Sendable {
     case companions([String], of: String, keptIn: String)
     /// A file or link that the task no longer has was moved below this folder.
     case withdrawn(String, keptIn: String)
+    /// A local file was left as it is, since a later step has written it.
+    case outdated(String)
     /// A local folder was left as it is, without the tree's entries at that path.
     case untouched(String, LocalOnlyFolder, TreePath)
     /// The tree's entry was not written through a local link that leaves the destination.

@@ -315,6 +315,9 @@ final class MergeWriter {
             return (isFree || isEarlier) && isResult(new.entry)
                 ? try adopt(local, for: incoming) : ()
         }
+        if !isFree, options.isOutdated(by: local) {
+            return options.note(.outdated(new.folder.localPath(of: name)))
+        }
         guard isFree || isEarlier else { return try placeBeside(incoming, .changedLocally) }
         try overwrite(local, with: incoming, isEarlier: isEarlier)
     }

@@ -35,10 +35,10 @@ package final class ReplacedFiles {
         try store(name, in: parent, as: names, below: destination).folder
     }
 
-    /// Like `keep`, and also returns the path of the backup.
+    /// Like `keep`, and also returns the path of the backup; with `copies`, it makes no hard link.
     func store(
         _ name: [UInt8], in parent: OutputFolder, as names: [ArraySlice<UInt8>],
-        below destination: String
+        below destination: String, copies: Bool = false
     ) throws(FileTreeError) -> (path: [UInt8], folder: String) {
         do throws(FileTreeError) {
             let top = try (outer?.files ?? self).openFolder(
@@ -48,7 +48,9 @@ package final class ReplacedFiles {
             for name in names.dropLast() { place = try Self.enter(Array(name), in: place) }
             let keptName = try Self.freeName(like: Array(names.last ?? name[...]), in: place)
             let (source, target) = (FileName(name), FileName(keptName))
-            if linkat(parent.descriptor, source.text, place.descriptor, target.text, 0) != 0 {
+            if copies
+                || linkat(parent.descriptor, source.text, place.descriptor, target.text, 0) != 0
+            {
                 try Self.copy(name, in: parent, to: target, in: place)
             }
             return (Array("\(place.localPath)/".utf8) + keptName, top.localPath)

@@ -80,6 +80,24 @@ package final class FileOrigins {
     /// Whether `claim` has recorded a fact.
     package func knows(_ fact: String) -> Bool { ledger.value(ofFact: Self.hash(fact)) != nil }
 
+    /// Records that a task started from the files of others.
+    package func noteAncestors(_ ancestors: [String], of task: String) {
+        for ancestor in ancestors { claim("\(Self.hash(task)) follows \(ancestor)") }
+    }
+
+    /// Whether a file came from a task that started from the files of `ancestor`.
+    func isFromStep(after ancestor: String, _ status: FileStatus) -> Bool {
+        ledger.author(of: status).map { knows("\($0) follows \(ancestor)") } ?? false
+    }
+
+    /// The mtime of a local file; `nil` unless it is as a download wrote it.
+    package func downloadTime(of path: TreePath, in folder: String) -> Int64? {
+        let name = FileName(Array("\(folder)/".utf8) + path.bytes)
+        return Descriptor.workingDirectory.status(of: name).flatMap {
+            $0.kind == .file && wasDownloaded($0) ? $0.modifiedNanoseconds : nil
+        }
+    }
+
     /// The root, and the folders from which files were sent.
     var sentFolders: Set<TreePath> {
         var folders: Set<TreePath> = [.root]

@@ -188,9 +188,10 @@ struct ImportUnpacker {
     }
 
     /// Joins texts into an `inputNotice`; `nil` if all are empty.
-    static func notice(_ texts: [String]) -> String? {
+    static func notice(_ texts: [String], about files: TaskFiles) -> String? {
         let text = texts.filter { !$0.isEmpty }.joined(separator: "; ")
-        return text.isEmpty ? nil : "--upload-from: \(text)"
+        let subject = files.imports.first?.ancestors == nil ? "--upload-from" : "earlier steps"
+        return text.isEmpty ? nil : "\(subject): \(text)"
     }
 
     private mutating func add(

@@ -39,7 +39,7 @@ struct InputLayers {
             if let own = files.inputs {
                 notices.append(try hidden(own.digest, inputs, by: parents))
             }
-            return (["\(parents)/root"] + inputs, ImportUnpacker.notice(notices))
+            return (["\(parents)/root"] + inputs, ImportUnpacker.notice(notices, about: files))
         } catch is NeedsCopy {
             return nil
         }

@@ -68,6 +68,9 @@ struct MarkFinder {
                 }
                 for path in changed.paths { same[path] = nil }
                 marks.carried = changed.touched
+                if changed.touched.count <= OutputMarks.rewrittenMax {
+                    marks.rewritten = changed.touched
+                }
             }
             guard files.inputs != nil else { return marks }
             let countMax = Int(TreeLimits.entryCountMax)
@@ -114,6 +117,7 @@ struct MarkFinder {
             }) {
                 marks.unchanged.subtract(set.map(\.path))
                 marks.carried.subtract(set.map(\.path))
+                marks.rewritten.subtract(set.map(\.path))
             } else {
                 marks.carried.formUnion(made.map(\.path))
             }

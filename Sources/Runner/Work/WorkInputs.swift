@@ -154,7 +154,7 @@ final class WorkInputs: Sendable {
             var merged = ImportUnpacker(into: folder.root, options: options, blobs: blobs)
             try merged.add(files.imports, above: files.inputs?.digest, admit: admit)
             if let inputs = files.inputs { try merged.add(inputs: inputs.digest, admit: admit) }
-            notice = ImportUnpacker.notice([try merged.finish()])
+            notice = ImportUnpacker.notice([try merged.finish()], about: files)
         }
         return notice
     }

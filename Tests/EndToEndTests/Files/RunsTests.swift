@@ -9,10 +9,12 @@ import Testing
 @Suite(.sharesCore, .needsContainers, .needs("python3"), .needs("git"), .timeLimit(.minutes(30)))
 struct RunsTests {
     private static let following = [
-        "follows_in_place", "appends_only_where_it_may", "follows_a_sweep",
+        "follows_in_place", "follows_old_logs_and_databases", "appends_only_where_it_may",
+        "follows_a_sweep",
     ]
     private static let results = [
-        "keeps_members_apart", "chains_steps", "compares_a_sweep", "knows_its_code",
+        "keeps_members_apart", "chains_steps", "chains_fetched_steps", "compares_a_sweep",
+        "knows_its_code",
     ]
 
     @Test(arguments: [following, results])

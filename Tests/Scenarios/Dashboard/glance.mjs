@@ -41,7 +41,8 @@ export async function isTrueAtAGlance(page, { api, submit, reaches, program }, i
     const id = await submit("sweep", 'echo "score $lr"', { array: { indices: "1-2" }, grid: ["lr=0.10,<b>x"] });
     await reaches(id, "complete");
     await page.go(`tasks/${id}`);
-    await page.shows("[aria-label=Values]", /Member lr State .*1 0\.10 complete .*score 0\.10 2 <b>x complete .*score <b>x/);
+    const rows = /Member lr State .*1 0\.10 complete .*score 0\.10 2 <b>x complete .*score <b>x/;
+    await page.shows("[aria-label=Values]", rows);
   });
   await step("the count of failures has those of a running array, and leads to it", async () => {
     await page.go("tasks");

@@ -22,7 +22,7 @@ extension StatusPage {
             ("Failed on", array.failedOn),
             ("Stopped", array.stopReason), ("Limits", limits),
             ("Retry of", array.retryOf.map { retryText($0, omitting: array.omittedMembers) }),
-            ("Retry with", canRetry ? command("retry", shortID) : nil),
+            ("Retry with", canRetry ? command("retry", retryOptions + [shortID]) : nil),
         ]
     }
 

@@ -22,6 +22,8 @@ struct StatusPage {
     var missingFiles: [StoppedAttempts.Finding] = []
     /// The checkpoint that may have made the last attempt fail.
     var suspect: SuspectCheckpoint?
+    /// The options that a retry needs to get past a limit.
+    var retryOptions: [String] = []
 
     /// The page for a terminal.
     var lines: [String] {

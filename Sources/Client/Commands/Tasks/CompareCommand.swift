@@ -36,7 +36,7 @@ struct CompareCommand: AsyncParsableCommand {
     @OptionGroup var common: CommonOptions
     @Option(
         help: ArgumentHelp(
-            "Add the numbers in this output file. Takes a quoted glob, and {NAME} or {} for a "
+            "Add the numbers in this output file. Takes a quoted glob, and {NAME}, {} or {index} for a "
                 + "member's value or index. Repeatable.", valueName: "file"))
     var read: [String] = []
     @Option(help: ArgumentHelp("Sort by this column, the lowest first.", valueName: "column"))

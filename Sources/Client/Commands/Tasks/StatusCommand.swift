@@ -37,20 +37,23 @@ struct StatusCommand: AsyncParsableCommand {
         case .json: try Output.json(task)
         case .name: Output.line(task.id)
         case .table, .wide:
-            Output.lines(await lines(of: task, connection, isTerminal: Screen.columns != nil))
+            let advice = await RetryAdvice(for: task, connection)
+            Output.lines(
+                await lines(of: task, advice, connection, isTerminal: Screen.columns != nil))
             await OutputTail.show(for: task, connection)
-            Output.notice(await RetryAdvice(for: task, connection).line(for: task))
+            if task.array == nil { Output.notice(advice.line(for: task)) }
             await NetworkHint.show(for: task, connection)
         }
     }
 
     private func lines(
-        of task: TaskView, _ connection: Connection, isTerminal: Bool
+        of task: TaskView, _ advice: RetryAdvice, _ connection: Connection, isTerminal: Bool
     ) async -> [String] {
         var page = StatusPage(task: task, now: .now, nodeOption: common.node, isWide: list.isWide)
         page.missingFiles = await StoppedAttempts(
             api: BlobAPI(connection), task: task, waitMax: Self.comparisonWait
         ).findings()
+        page.retryOptions = advice.options
         page.suspect = await SuspectCheckpoint.find(in: task, connection)
         guard isTerminal else { return page.linesForPipe }
         if task.state == .running, task.waitsFor == nil, task.array == nil {

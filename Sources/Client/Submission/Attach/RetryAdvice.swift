@@ -26,11 +26,15 @@ package struct RetryAdvice {
         }
     }
 
+    /// The options, as words.
+    package var options: [String] {
+        (memoryBytes.map { ["--memory", Quantities.text(bytes: $0)] } ?? [])
+            + (timeoutSeconds.map { ["--timeout", Self.text(seconds: $0)] } ?? [])
+    }
+
     /// The command that retries a task.
     package func command(for task: TaskView) -> String {
-        let memory = memoryBytes.map { " --memory \(Quantities.text(bytes: $0))" }
-        let timeout = timeoutSeconds.map { " --timeout \(Self.text(seconds: $0))" }
-        return "client retry\(memory ?? "")\(timeout ?? "") \(task.id)"
+        (["client retry"] + options + [task.id]).joined(separator: " ")
     }
 
     /// The hint for a task that is no array; `nil` unless a limit has ended it.

@@ -85,11 +85,6 @@ package struct RunRequest {
         var spec = try checkedSpec()
         spec.dependencies = try await Parents.resolve(parents, isJob: isJob, connection).nonEmpty
         let api = BlobAPI(connection)
-        if let project = files.project, let given = spec.dependencies, !isJob {
-            var steps = Steps(in: project, api)
-            spec.dependencies = try await steps.expand(given)
-            steps.notices.forEach(Output.notice)
-        }
         // Read the entries first: the program that writes them may also write the files.
         let list = try readEntries(into: &spec)
         try Self.check(spec)
@@ -106,10 +101,17 @@ package struct RunRequest {
         let plan = try await RunPlan(
             spec, files, choosesVariables: !isJob, cluster: ClusterFacts(api))
         plan.notices.forEach(Output.notice)
+        if let project = files.project, let given = spec.dependencies, !isJob {
+            var steps = Steps(in: project, beside: plan.uploads, api)
+            spec.dependencies = try await steps.expand(given)
+            steps.notices.forEach(Output.notice)
+            try Self.check(spec)
+        }
         if let image = spec.image { try await connection.prepare(image: image, pull ?? .missing) }
         // Create the ID first: downloads won't overwrite files edited after its timestamp.
         let id = jobID ?? TaskID.new()
         var request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
+        request.spec.dependencies = spec.dependencies
         if !isJob, spec.files != nil || entries != nil || plan.uploads.fallbackProgram != nil {
             request.spec.localFolder = LocalPath(".").resolved
             let words =

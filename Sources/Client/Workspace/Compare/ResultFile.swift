@@ -34,7 +34,7 @@ package struct ResultFile: Equatable, Sendable {
         var lines = (whole + rest).map(Self.text)
         let first = lines.lazy.compactMap { $0.first { !$0.isWhitespace } }.first
         guard let first else { throw InvalidInput("is empty") }
-        if "{[".contains(first) {
+        if "{[".contains(first) || first == "/" && JSONValue(lines.joined(separator: "\n")) != nil {
             fields = try Self.record(in: lines, isGrowing: isGrowing).fields(named: nil, or: name)
         } else {
             if isGrowing, !rest.isEmpty, lines.count > 1 { lines.removeLast() }

@@ -23,7 +23,7 @@ package struct ResultReader: Sendable {
     private let positions: [UInt32: Int]
     private let names: [String]
 
-    /// Each path is a file or a glob in `/work`, in which `{NAME}` and `{}` stand for a member's values.
+    /// Each path is a file or a glob in `/work`, in which `{NAME}`, `{}` and `{index}` stand for a member's.
     package init(_ paths: [String], of task: TaskView, rows: [RowView], _ api: BlobAPI) {
         (self.paths, self.task, self.rows, reader) = (paths, task, rows, PartReader(api))
         positions = Dictionary(rows.enumerated().map { ($1.index ?? 0, $0) }) { $1 }
@@ -83,7 +83,8 @@ package struct ResultReader: Sendable {
 
     private func filled(_ path: String, _ row: RowView) -> String {
         let plain = row.index.map { path.replacing("{}", with: row.entry ?? "\($0)") } ?? path
-        return zip(names, row.values ?? []).reduce(plain) { $0.replacing("{\($1.0)}", with: $1.1) }
+        let values = Array(zip(names, row.values ?? [])) + [("index", "\(row.index ?? 0)")]
+        return values.reduce(plain) { $0.replacing("{\($1.0)}", with: $1.1) }
     }
 
     /// Finds the files first, so that one request fetches them all; blocks.
@@ -133,11 +134,13 @@ package struct ResultReader: Sendable {
             .path(request.path), in: manifest, from: source, tops: task.spec?.localPaths ?? [])
         guard let file = selection.lastFile, file.kind == .file else { return nil }
         guard selection.fileCount == 1 else { throw InvalidInput("matches several files") }
-        guard try reader.marks(of: part).isMade(file.path) else { return nil }
+        let marks = try reader.marks(of: part)
+        guard marks.isMade(file.path) || marks.rewritten.contains(file.path) else { return nil }
         if case .chunk(_, let indices) = part.writer, UInt32(indices) == nil,
             request.path == paths[request.file]
         {
-            throw InvalidInput("is shared by all members of a chunk; put {} or {NAME} in its name")
+            throw InvalidInput(
+                "is shared by all members of a chunk; put {index} or {NAME} in its name")
         }
         guard file.sizeBytes <= ResultFile.sizeBytesMax else {
             throw InvalidInput("is larger than \(ResultFile.sizeBytesMax >> 20) MiB")

@@ -352,6 +352,7 @@ package final class Download: @unchecked Sendable {
         options.heed(marks, patterns: patterns, destination.comparison)
         options.unchangedSinceNanoseconds = MergeOptions.submissionTime(of: task.id)
         if !purpose.isInputs { options.ancestors = task.spec?.wholeParents ?? [] }
+        if hasEnded { local.origins.noteAncestors(options.ancestors, of: task.id) }
         var bar: ProgressBar?
         defer { bar?.finish() }
         if case .copy = purpose { Output.notice(part.notice) }

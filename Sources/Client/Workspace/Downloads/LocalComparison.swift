@@ -37,7 +37,7 @@ package final class LocalComparison: @unchecked Sendable {
             let real = LocalPath(folder).resolved, spec.localPaths?.contains(real) == true
         else { return nil }
         self.init(
-            of: task.id, in: folder, patterns: spec.files?.download ?? [], isWhole: true,
+            of: task.id, in: folder, patterns: spec.files?.download ?? [], isWhole: !spec.hasSteps,
             deletes: spec.delete == true, records: UploadCacheFolder())
     }
 

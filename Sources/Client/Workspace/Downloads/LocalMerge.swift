@@ -43,6 +43,7 @@ final class LocalMerge {
     private var replaced = Examples()
     private var replacedFolder = ""
     private var withdrawn = Examples()
+    private var outdated = Examples()
     private var companions = Examples()
     private var dangling = Examples()
     private var untouched: [TreePath: String] = [:]
@@ -179,7 +180,7 @@ final class LocalMerge {
 
     private func takeLinesOnParts() -> [String] {
         defer { (hasLeftOut, retried, partialParts) = (false, PathTally(), []) }
-        defer { (deletedInHome, untoldSeparated) = ([], Examples()) }
+        defer { (deletedInHome, untoldSeparated, outdated) = ([], Examples(), Examples()) }
         let deleted = deletedInHome.sorted().prefix(Examples.countMax).map(HomeTargets.shown)
             .nonEmpty
         let leftOut =
@@ -192,6 +193,7 @@ final class LocalMerge {
                 "kept \($0.listed(of: deletedInHome.count)), which the task deleted; nothing is deleted outside the project"
             },
             stranded.take(),
+            outdated.text.nonEmpty.map { "kept \($0), which a later step has written again" },
             untoldSeparated.text.nonEmpty.map {
                 "several members made the same run folder, so the later ones are \($0); \(ConflictLines.apartAdvice)"
             },
@@ -232,6 +234,7 @@ final class LocalMerge {
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .unfollowed(let link, let path):
             linkAdvice = linkAdvice ?? (advice(on: Self.shown(link), canRepeat ? path : nil), false)
+        case .outdated(let path): outdated.add(Self.shown(path))
         case .backdated: isBackdated = true
         case .partial(let path): partial = path
         case .untouched(let local, let kind, let path):

@@ -37,7 +37,7 @@ package struct Follower: Sendable {
     /// Throws if a node is too old for the snapshots that following takes.
     package static func check(_ api: BlobAPI) async throws {
         guard let refusal = try await api.homeRefusal() else { return }
-        throw ClientFailure("--follow: \(refusal)")
+        throw ClientFailure("--follow: \(refusal); upgrade the daemon on every node")
     }
 
     /// Follows until the task ends or this is canceled; returns only when nothing is being written.

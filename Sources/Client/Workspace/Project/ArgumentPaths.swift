@@ -14,6 +14,8 @@ struct ArgumentPaths: Sendable {
     let values: [String]
     /// The home, if paths in it can be part of the run.
     let userHome: UserHome?
+    /// Whether the task may get files from earlier steps.
+    var hasParents = false
 
     private static let shownMax = 3
     /// The most `parts` of a command that are checked.
@@ -169,8 +171,9 @@ struct ArgumentPaths: Sendable {
             local.type == S_IFREG || !local.entries.isEmpty
         else { return nil }
         let word = Shell.quoted(visible.project.way(to: "\(top)"))
+        let exception = hasParents ? ", but for what earlier steps wrote there" : ""
         return (
-            "the task will not see \(word), which .magpieignore excludes; to send it, add: --upload \(word)",
+            "the task will not see \(word), which .magpieignore excludes\(exception); to send it, add: --upload \(word)",
             "--upload \(word)", nil
         )
     }

@@ -9,11 +9,13 @@ import Model
 /// A step is an ancestor that the same user submitted from this project.
 package struct Steps {
     private let project: Project
+    private let plan: UploadPlan
     private let api: BlobAPI
     private let origins = UploadCacheFolder()?.origins(for: "") ?? FileOrigins()
     private var user: String?
     /// The tasks that were looked up; `nil` for one that is no longer kept.
     private var known: [String: TaskView?] = [:]
+    private var writtenFiles: [DependencyView: [TreePath: Int64]] = [:]
     /// What to tell the user.
     package private(set) var notices: [String] = []
 
@@ -21,11 +23,15 @@ package struct Steps {
     private static let ancestorsMax = 64
     /// How many named parents are looked at; further ones only order.
     private static let parentsMax = 1_024
+    /// The most ignored paths that a fetched step gives one by one; past that, it gives all its files.
+    private static let missedPathsMax = 16
     /// The most chunks of a step whose files are compared with local edits.
     private static let comparedChunksMax = 1_000
 
     /// Looks nothing up yet.
-    package init(in project: Project, _ api: BlobAPI) { (self.project, self.api) = (project, api) }
+    package init(in project: Project, beside plan: UploadPlan, _ api: BlobAPI) {
+        (self.project, self.plan, self.api) = (project, plan, api)
+    }
 
     /// The ledger's record that all results of a task have come to a folder.
     static func mergeFact(of task: String, in folder: String) -> String {
@@ -43,10 +49,11 @@ package struct Steps {
         }
         // A merged step comes again after one that is not, whose older files would hide its own.
         let oldest = (implied + explicit).map(\.task).filter { !isMerged($0) }.min()
-        implied.removeAll { step in oldest.map { step.task < $0 } ?? true }
-        implied = implied.filter { hasFiles($0.task) }
+        let fetched = implied.filter { step in oldest.map { step.task < $0 } ?? true }
+        implied = implied.dropFirst(fetched.count).filter { hasFiles($0.task) }
+        let missed = await missedParts(of: fetched, before: implied + explicit)
         var uploads = explicit
-        for step in implied {
+        for step in missed + implied {
             uploads.insert(step, at: uploads.firstIndex { $0.task > step.task } ?? uploads.endIndex)
         }
         for upload in uploads.prefix(Self.ancestorsMax) { await noteHiddenEdits(by: upload) }
@@ -58,7 +65,7 @@ package struct Steps {
                         ? "'client cp' brings those here"
                         : "to have those here, run: \(commands.joined(separator: "; "))"))
         }
-        let replaced = Set(implied.filter { $0.condition == nil }.map(\.task))
+        let replaced = Set((missed + implied).filter { $0.condition == nil }.map(\.task))
         return given.filter {
             $0.upload == nil && ($0.condition != nil || !replaced.contains($0.task))
         } + uploads
@@ -144,13 +151,49 @@ package struct Steps {
         (known[id] ?? nil)?.name.map { "\($0) (\(id.suffix(12)))" } ?? "task \(id.suffix(12))"
     }
 
-    /// Names the files that the user has edited since a step was submitted, and that it has written too.
-    private mutating func noteHiddenEdits(by upload: DependencyView) async {
+    /// The uploads for the files of fetched steps that are here but are not sent, as ignored ones.
+    ///
+    /// Also names the files that another run has replaced since.
+    private mutating func missedParts(of fetched: [DependencyView], before later: [DependencyView])
+        async -> [DependencyView]
+    {
+        guard !fetched.isEmpty else { return [] }
+        var (seen, parts) = (Set<TreePath>(), [DependencyView]())
+        for upload in later.suffix(Self.ancestorsMax) {
+            seen.formUnion(await written(by: upload).keys)
+        }
+        for step in fetched.suffix(Self.ancestorsMax).reversed() {
+            var (own, others) = ([TreePath](), [TreePath]())
+            for (path, made) in await written(by: step).sorted(by: { $0.key < $1.key })
+            where seen.insert(path).inserted {
+                guard let time = origins.downloadTime(of: path, in: project.top) else { continue }
+                // A download keeps the mtime, or gives an earlier one.
+                if time > made { others.append(path) } else { own.append(path) }
+            }
+            let unsent = plan.unsentTops(of: own)
+            let paths = unsent.count > Self.missedPathsMax ? [""] : unsent.map(\.description)
+            parts += paths.map {
+                DependencyView(task: step.task, condition: step.condition, upload: $0)
+            }
+            guard let first = others.first,
+                let names = others.reduce(into: PathTally(), { $0.add($1) }).text
+            else { continue }
+            let source = step.task + (others.count == 1 ? ":\(first)" : "")
+            notices.append(
+                "the task will see a later run's \(names), and not the version from \(name(of: step.task)); to "
+                    + "use that one, add --upload-from \(Shell.quoted(source))")
+        }
+        return parts
+    }
+
+    /// The files that a step has written so far, each with its latest mtime.
+    private mutating func written(by upload: DependencyView) async -> [TreePath: Int64] {
+        if let files = writtenFiles[upload] { return files }
         guard let task = known[upload.task] ?? nil,
             task.array?.chunks ?? 0 <= Self.comparedChunksMax,
-            let since = MergeOptions.submissionTime(of: task.id),
+            !task.allOutputs.contains(where: { $0.lost == true }),
             let top = try? TreePath(upload.upload ?? "")
-        else { return }
+        else { return [:] }
         var parts = task.storedParts
         if task.array != nil {
             try? await task.forEachEndedChunk(api.connection) {
@@ -158,23 +201,32 @@ package struct Steps {
             }
         }
         let reader = PartReader(api)
-        let written = try? await reader.blocking { [parts] in
+        writtenFiles[upload] = try? await reader.blocking { [parts] in
             try reader.fetchManifests(of: parts)
-            var paths: Set<TreePath> = []
+            var files: [TreePath: Int64] = [:]
             for part in parts {
                 guard let (manifest, source) = try part.files.map(reader.open) else { continue }
                 let marks = try reader.marks(of: part)
                 try manifest.forEachEntry(from: source) {
-                    if top.contains($0.path), marks.isMade($0.path) { paths.insert($0.path) }
+                    guard $0.kind == .file, top.contains($0.path), marks.isMade($0.path),
+                        !"\($0.path)".lies(in: ".git"), !$0.path.isBytecode
+                    else { return }
+                    files[$0.path] = max(files[$0.path] ?? .min, $0.modifiedNanoseconds)
                 }
             }
-            return paths
+            return files
         }
+        return writtenFiles[upload] ?? [:]
+    }
+
+    /// Names the files that the user has edited since a step was submitted, and that it has written too.
+    private mutating func noteHiddenEdits(by upload: DependencyView) async {
+        guard let task = known[upload.task] ?? nil,
+            let since = MergeOptions.submissionTime(of: task.id)
+        else { return }
         var hidden = PathTally()
-        for path in (written ?? []).sorted()
-        where !"\(path)".lies(in: ".git") && !path.isBytecode
-            && origins.isEdited(path, in: project.top, since: since)
-        {
+        for path in await written(by: upload).keys.sorted()
+        where origins.isEdited(path, in: project.top, since: since) {
             hidden.add(path)
         }
         guard let names = hidden.text else { return }
@@ -185,6 +237,9 @@ package struct Steps {
 }
 
 extension SpecView {
+    /// Whether a project's task started from more than what was sent.
+    var hasSteps: Bool { atHome == true && dependencies?.contains { $0.upload != nil } == true }
+
     /// The parents all of whose files a project's task started from.
     var wholeParents: [String] {
         atHome == true ? (dependencies ?? []).filter { $0.upload == "" }.map(\.task) : []

@@ -67,7 +67,8 @@ package struct FileSubmission {
     private var comparison: LocalComparison? {
         guard files.returnsFiles, let id = plain.id else { return nil }
         let local = LocalComparison(
-            of: id, in: files.top, patterns: plain.spec.files?.download ?? [], isWhole: files.here,
+            of: id, in: files.top, patterns: plain.spec.files?.download ?? [],
+            isWhole: files.here && !request.spec.hasSteps,
             deletes: plain.spec.delete == true, records: UploadCacheFolder())
         local.comparison.wasSentInPlace = wasSentInPlace
         return local

@@ -214,7 +214,7 @@ package struct RunPlan {
         arguments = ArgumentPaths(
             visible: visible, plan: uploads, home: shell["HOME"],
             hasCache: spec.cacheGeneration != nil, values: Self.values(of: given),
-            userHome: home?.home)
+            userHome: home?.home, hasParents: given.dependencies != nil)
     }
 
     /// Warnings about what a project's task will lack; call after the files have been walked.

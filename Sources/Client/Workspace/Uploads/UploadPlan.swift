@@ -146,6 +146,23 @@ package struct UploadPlan: Sendable {
         }
     }
 
+    /// For each of some paths that is not sent, the highest folder that is not, or else the path itself.
+    func unsentTops(of paths: [TreePath]) -> [TreePath] {
+        var missing: Set<TreePath> = []
+        for var path in paths
+        where software?.takenPaths.contains(where: { $0.contains(path) }) != true {
+            while !path.isRoot, missing.insert(path).inserted { path = path.parent }
+        }
+        var options = PackOptions()
+        options.filter = { [wanted = missing] path, _ in
+            missing.remove(path)
+            return wanted.contains(path) ? .include : .skip
+        }
+        guard !missing.isEmpty, (try? TreePacker.measure(sources, options: options)) != nil
+        else { return [] }
+        return missing.filter { !missing.contains($0.parent) }.sorted()
+    }
+
     /// The `.git` folders to add: the project's, or else its subfolders'.
     ///
     /// Skips those that the user sent or excluded.
