@@ -90,7 +90,7 @@ static void handle_signals(struct member *member) {
         if (number == settings.stop_signal) is_stopped = true;
         if (member == NULL || member->code >= 0) continue;
         bool stops = number == settings.stop_signal || number == SIGINT || number == SIGTERM || number == SIGHUP;
-        if (stops) signal_through_shells(member->process, number);
+        if (stops) signal_through_shells(member->process, number, settings.grace_ms);
         else kill(member->process, number);
         if (number != settings.stop_signal) continue;
         if (member->cause == cause_exited) member->cause = cause_stopped;
@@ -106,7 +106,7 @@ static uint64_t enforce_timeout(struct member *member) {
     if (now >= member->stop_at) reap(member);
     if (member->code >= 0) return now;
     if (now >= member->stop_at) {
-        signal_through_shells(member->process, settings.stop_signal);
+        signal_through_shells(member->process, settings.stop_signal, settings.grace_ms);
         if (member->cause == cause_exited) member->cause = cause_timed_out;
         member->stop_at = UINT64_MAX;
         member->kill_at = now + settings.grace_ms;

@@ -69,7 +69,8 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
         if (sigtimedwait(&all, &received, are_shells_waiting() ? &look : NULL) < 0) continue;
         is_stopped = is_stopped || is_stop(&received);
         // The daemon sends stop signals here, and others only until it has found the child.
-        if (received.si_code == SI_USER && received.si_pid == 0) signal_through_shells(child, received.si_signo);
+        if (received.si_code == SI_USER && received.si_pid == 0)
+            signal_through_shells(child, received.si_signo, grace_ms);
     }
     if (have_children_succeeded()) note_children_succeeded();
     if (WIFSIGNALED(status)) return 128 + WTERMSIG(status);

@@ -141,7 +141,11 @@ static void pass(pid_t id, int number, int depth) {
     closedir(processes);
 }
 
-void signal_through_shells(pid_t program, int number) {
+void signal_through_shells(pid_t program, int number, uint64_t grace_ms) {
+    if (grace_ms == 0 && number != SIGINT) {
+        kill(program, number);
+        return;
+    }
     if (number != SIGINT && pending_signal == 0) pending_signal = number;
     pass(program, number, 0);
     if (tracked_count == 0) pending_signal = 0;

@@ -1,13 +1,15 @@
 // Passes a stop signal through shells and make, which would die of it and leave their children unwarned.
 #pragma once
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 // How often `are_shells_waiting` must be called.
 enum { shell_look_ms = 20 };
 
-// Signals a program. If it is a shell without a handler, its children get the signal first.
-void signal_through_shells(pid_t program, int number);
+// Signals a program. If it is a shell without a handler, its children get the signal first,
+// unless they have no grace period.
+void signal_through_shells(pid_t program, int number, uint64_t grace_ms);
 
 // Whether shells still wait for their children; signals and resumes them once those have ended.
 bool are_shells_waiting(void);

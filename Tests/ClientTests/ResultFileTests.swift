@@ -28,7 +28,7 @@ import Testing
         ("{'a': 1, // best\n}", "a=1"), (#"[{"a": 1}, {"a": 2}]"#, "a=2"),
         ("{\"a\": 1}\n{\"a\": 2}\n\n", "a=2"),
         ("{\n\"a\":\n1\n", "is not valid JSON"), ("{\"a\": 1}\n{\"a\":", "is not valid JSON"),
-        (#"{"a": "b"}"#, "has no numbers"), (" \n", "is empty"), ("a\0b\u{1}", "is not text"),
+        (#"{"a": "b"}"#, "has no numbers"), (" \n", "is empty"), ("ab\0\u{1}", "is not text"),
         ("30.5\n", "f=30.5"), ("1.5 2\n", "f.1=1.5 f.2=2"),
         ("loss: 0.3\nmodel: x\nacc = 1\n", "loss=0.3 acc=1"),
         ("a,b\n1,2\n3,-4.50\n", "a=3 b=-4.50"),

@@ -162,8 +162,9 @@ import TreeFixtures
             name: "d", attempt: 1, node: "n", state: "kept", sizeBytes: 1, entries: 1)
         outputs.kept = kept
         let values: [String: any Encodable] = [
-            "KeptFiles": kept, "Tree": tree, "BlobList": BlobList(digests: [], software: true),
-            "Snapshot": SnapshotRequest(path: "p", attempt: 1),
+            "KeptFiles": kept, "Tree": tree,
+            "BlobList": BlobList(digests: [], software: true, home: true),
+            "Snapshot": SnapshotRequest(path: "p", attempt: 1, follow: true, inputs: true),
             "Outputs": outputs,
             "TreeCopy": TreeCopyRequest(ack: "2"),
             "TreeCopyProgress": TreeCopyProgress(bytes: 1, copies: 1, error: "e"),

@@ -107,8 +107,10 @@ package final class InterimFiles {
     ) throws {
         defer { origins.save() }
         try reclaimDatabases(of: writer, note: note)
-        let gone = (records[writer] ?? [:]).filter {
-            listing.items[$0.key]?.entry.kind != $0.value.item.entry.kind
+        // A file with a new mode goes too, since a merge would keep the mode that it has here.
+        let gone = (records[writer] ?? [:]).filter { path, record in
+            let (old, new) = (record.item.entry, listing.items[path]?.entry)
+            return new?.kind != old.kind || old.kind == .file && new?.mode != old.mode
         }
         for (path, record) in gone.sorted(by: { $0.key > $1.key }) {
             let (local, site) = (record.local, record.site)

@@ -8,6 +8,8 @@ struct ContainerProcess {
     /// The program's name, truncated by the kernel.
     let name: String
     let isAlive: Bool
+    /// Whether it runs, or waits for a CPU or a disk.
+    let isBusy: Bool
 
     init?(_ id: pid_t) {
         // After the name in parentheses come state, parent, group and session.
@@ -17,7 +19,7 @@ struct ContainerProcess {
         else { return nil }
         (self.id, self.parent, self.session) = (id, parent, session)
         name = String(status.drop { $0 != "(" }.dropFirst().prefix { $0 != ")" })
-        isAlive = fields[0] != "Z"
+        (isAlive, isBusy) = (fields[0] != "Z", fields[0] == "R" || fields[0] == "D")
     }
 
     static func isRunning(_ id: pid_t) -> Bool { ContainerProcess(id)?.isAlive == true }

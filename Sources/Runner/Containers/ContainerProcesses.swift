@@ -132,7 +132,16 @@ struct ContainerProcesses {
     /// If the stop signal ended the program just before, that exit code is kept.
     func endProgramFirst(_ paths: ContainerPaths) {
         if paths.wasStarted, !Cgroups.isFrozen(paths.group), let parent = paths.parent {
-            if paths.program == parent { endWait(paths) } else { signal(paths, SIGKILL) }
+            if paths.program == parent {
+                endWait(paths)
+            } else {
+                // The parent sleeps again once it has passed on the stop signal.
+                for _ in 0..<Self.parentRoundsMax {
+                    guard ContainerProcess(parent)?.isBusy == true else { break }
+                    usleep(1_000)
+                }
+                signal(paths, SIGKILL)
+            }
             for _ in 0..<Self.parentRoundsMax {
                 guard ContainerProcess.isRunning(parent), !Files.exists(paths.heldExitFile) else {
                     break

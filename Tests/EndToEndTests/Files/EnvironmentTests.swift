@@ -18,7 +18,7 @@ struct EnvironmentTests {
         #!/usr/bin/env python
         import installed, own, lib, os
         assert os.path.exists(installed.__cached__) and os.path.exists(lib.__cached__)
-        assert not os.access(installed.__file__, os.W_OK)
+        assert os.access(installed.__file__, os.W_OK)
         print(installed.a + own.b + lib.c, os.environ["VIRTUAL_ENV"], file=open("out", "w"))
         END
         chmod +x train.py

@@ -64,7 +64,7 @@ struct ProjectTests {
             echo good >results/sum
             cd src
             exits 0 client run sh -c 'cat ../data/*.csv ../node_modules/m >../results/sum; pwd >where'
-            holds ../results/sum "$(printf '1\n2\nm')"; holds where /work/src
+            holds ../results/sum "$(printf '1\n2\nm')"; holds where "$PWD"
             holds ../.magpie/replaced/*/results/sum good
             [ "$(client run --no-project pwd)" = / ]
             [ "$(client run --with-client client run pwd)" = / ]
@@ -165,7 +165,8 @@ struct ProjectTests {
             exits 1 client run false; said HF_TOKEN
             mv job.sh src/lib.py; exits 0 client run true; said 'stay here: FAR '; rm src/lib.py
             exits 0 env FAR="$OWN/new" client run true; said 'stay here: FAR '
-            exits 0 client run -e FAR --grid o="$OWN/r" true; said 'far is outside'; said '/r is outside'
+            exits 0 env FAR=/srv/far client run -e FAR --grid o=/srv/r true
+            said 'far is outside'; said '/r is outside'
             exits 0 env A='host=a password=b' U=http://localhost:1 client run true
             said 'A \(may be a secret'; said 'U names localhost'
             echo 'env = ["HF_TOKEN", "A=1", "B=1"]' >>magpie.toml
@@ -237,6 +238,7 @@ struct ProjectTests {
             "a path that the task lacks is named before the start",
             #"""
             mkdir ../far; echo far | tee ../far/set >../one; echo data/ >>.magpieignore; cd src
+            mkdir "$OWN/home"; HOME=$OWN/home
             exits 0 client run -d sort -o "$OWN/run1" ../node_modules/m; said 'will not come back'
             pasted; client wait @last; client cp @last:; holds run1 m
             echo mine >run1; exits 0 client run -e A_KEY=hunter2 sort -o "$OWN/run1" /dev/null
@@ -244,6 +246,7 @@ struct ProjectTests {
             (export A_KEY=1; pasted); holds run1 mine; [ -e out1-run1 ]
             exits 0 client run -d cat ../../far/set "$OWN/work/one" ../data/a.csv
             pasted; [ "$(client logs -f @last | xargs)" = 'far far 1' ]
+            HOME=$OWN
             echo 'import glob, os; print(len(glob.glob(os.path.expanduser("~/work/far/*"))))' >count.py
             exits 0 client run -d python3 count.py; pasted; [ "$(client logs -f @last)" = 1 ]
             exits 0 client run sed -n /x/p /etc/passwd "$PWD/run1"; quiet

@@ -14,9 +14,11 @@ async function save(page, name) {
 }
 
 try {
-  const curves = await browser.open(`${board}/?tagFilter=loss#timeseries`);
+  // A browser without a GPU draws the curves only as SVG.
+  const curves = await browser.open(`${board}/?forceSVG=true&tagFilter=loss#timeseries`);
   await curves.shows("runs-selector", /version_0.*version_0\.task-\d.*version_0\.task-\d/);
   await curves.shows("scalar-card", /loss.*79.*79.*79/);
+  await curves.until("the curves are drawn", () => document.querySelectorAll("line-chart svg path").length >= 3);
   await save(curves, "tensorboard");
   const page = await browser.open(await startDashboard("client"));
   await page.shows(".verdict", /./);

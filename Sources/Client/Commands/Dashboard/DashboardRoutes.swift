@@ -11,7 +11,7 @@ enum DashboardRoutes {
         "nodes", "nodes/*/drain", "trees/*/entries", "trees/*/file",
         "schedules", "schedules/*", "schedules/*/runs",
         "tasks", "tasks/*", "tasks/*/why", "tasks/*/logs", "tasks/*/stats", "tasks/*/members",
-        "tasks/*/history", "nodes/*/history",
+        "tasks/*/rows", "tasks/*/history", "nodes/*/history",
     ]
     private static let actions = [
         "tasks/*/cancel", "tasks/*/retry", "nodes/*/drain", "nodes/*/resume",

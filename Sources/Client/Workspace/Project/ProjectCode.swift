@@ -51,7 +51,7 @@ enum ProjectCode {
         )
         while place < min(paths.count, entryCountMax), code.count < sizeBytesMax {
             let path = LocalPath(paths[place])
-            if endings.contains(where: path.path.hasSuffix) {
+            if endings.contains(where: path.path.hasSuffix), path.name != ProjectFile.name {
                 code += path.content(sizeBytesMax: 128 << 10)?.filter { $0 != 0 } ?? []
             } else if folders.contains(path.name ?? "") || Files.exists("\(path.path)/__init__.py")
             {
