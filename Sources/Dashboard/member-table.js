@@ -33,6 +33,6 @@ export function memberTable(task, route) {
     ["State", "state", ({ state }) => badge(state)],
     ["Time", "small", ({ seconds }) => seconds !== undefined && duration(seconds * 1000)],
     ["Peak memory", "short", ({ memory_peak: peak }) => peak !== undefined && bytes(peak)],
-    ["Last line", "long mono", ({ last_line: line }) => h("span", { title: line }, line)],
+    ["Last line", "long mono wrap", ({ last_line: line }) => line],
   ], rows, ({ index }) => String(index))), pager);
 }
