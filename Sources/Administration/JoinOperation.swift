@@ -98,7 +98,8 @@ extension Refusal {
         case .olderVersion:
             self.init(
                 .conflict,
-                "the cluster has tasks that this version does not support; upgrade this node")
+                "the cluster has tasks or data sets that this version does not support; upgrade this node"
+            )
         case .malformed:
             self.init(.invalid, "the seed could not decode this node's join request")
         }

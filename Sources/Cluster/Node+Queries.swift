@@ -211,13 +211,26 @@ extension Node {
     }
 
     /// Why an author may not change an image name; `nil` when it may.
-    package func refusal(ofChanging name: ImageName, by author: ImageAuthor) -> Refusal? {
+    package func refusal(ofChanging name: ImageName, by author: CatalogAuthor) -> Refusal? {
         content.images.catalog.refusal(ofChanging: name, by: author)
     }
 
     /// The stored images that must not be evicted.
     package func needed(of stored: [ImageDigest]) -> Set<ImageDigest> {
         ImageRetention.needed(of: stored, content.images, executor.supervisor, table)
+    }
+
+    // MARK: Data sets
+
+    /// The cluster's data sets, as far as this node knows.
+    package var dataSets: DataCatalog { content.data.catalog }
+
+    /// Why the cluster cannot store data sets; `nil` if it can.
+    package var refusalOfData: Refusal? { content.features.refusalOfData }
+
+    /// Whether a tree is a kept version of a data set, which all users may read.
+    package func isDataSet(_ tree: BlobDigest) -> Bool {
+        content.trees.index[tree]?.isDataSet == true
     }
 
     // MARK: File trees

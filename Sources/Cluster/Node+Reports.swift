@@ -1,3 +1,4 @@
+import Content
 package import Model
 
 /// Builds the reports from the node's components.
@@ -23,9 +24,13 @@ extension Node {
         return ClusterHealth(checks)
     }
 
-    /// A list of the unfetched results, before their copies are counted.
+    /// A list of the unfetched results and the data sets, before their copies are counted.
     package var resultCensus: ResultCensus {
-        ResultCensus(table, content.trees.index.awaitedFiles, membership)
+        let sets = Dictionary(
+            grouping: dataSets.rows.filter { $0.ending == nil }, by: \.tree.digest)
+        return ResultCensus(
+            table, content.trees.index.awaitedFiles, sets: sets.mapValues { $0.map(\.name) },
+            membership)
     }
 
     /// Why a load balancer should avoid this node; `nil` when it is ready.

@@ -76,7 +76,8 @@ package struct Node: Sendable {
         let images = ImageReplica(node: id, restored: boot.image, seed: random.next(), at: now)
         queryCounter = QueryCounter(using: &random)
         content = ContentService(
-            images, FeatureGate(level: configuration.features, restored: boot.image),
+            images, DataReplica(node: id, restored: boot.image, seed: boot.seed),
+            FeatureGate(level: configuration.features, restored: boot.image),
             configuration.profile, mutation: configuration.mutation, table, counter: queryCounter)
         executor = Executor(
             inheriting: boot.containers,
@@ -90,6 +91,8 @@ package struct Node: Sendable {
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
         clock = NodeClock(boot.wallTime, configuration, at: now)
         self.random = random
+        // No tree is known to be stored yet, so there is nothing to do but to index the sets.
+        _ = content.pinData(wall: wallTime, at: now)
         adoptLimits()
     }
 
@@ -141,6 +144,7 @@ package struct Node: Sendable {
         next.bringForward(to: replica.nextDeadline)
         next.bringForward(to: lock.nextDeadline)
         next.bringForward(to: content.images.nextDeadline)
+        next.bringForward(to: content.data.nextDeadline)
         next.bringForward(to: timers.next)
         next.bringForward(to: clock.agreement.nextStep)
         next.bringForward(to: dispatcher.nextDeadline)
@@ -212,6 +216,10 @@ package struct Node: Sendable {
         if isDue(lock.nextDeadline) { lock(.deadlineReached) }
         if isDue(content.images.nextDeadline) { images(.deadlineReached) }
         if isDue(dispatcher.limits.nextDeadline) { perform(dispatcher.limits.offer(at: now)) }
+        if isDue(content.data.nextDeadline) { perform(content.data.offer(at: now)) }
+        if isDue(dispatcher.dataWaits.nextReview) {
+            dispatcher.reviewDataWaits(replica.table, membership, content, wall: wallTime, at: now)
+        }
         while let timer = timers.popDue(at: now) { expired(timer) }
         if isDue(clock.agreement.nextStep) { checkClocks() }
         dispatcher.deadlineReached(at: now)
@@ -225,6 +233,9 @@ package struct Node: Sendable {
         }
         perform(dispatcher.scheduler.systemFiles.recheck())
         perform(dispatcher.limits.retryWrites(at: now))
+        for task in dispatcher.scheduler.volumes.waiting(in: table) where isRunning {
+            reconsider(task)
+        }
         announceTroubles()
         if dispatcher.sweep.isDue(table, lock, at: now) { reportCollected() }
         let lost = ReleasedClaims.markLost(dispatcher.scheduler.holders, table, membership, lock)
@@ -236,7 +247,7 @@ package struct Node: Sendable {
             executor.supervisor, replica.table, membership, clock.wall, at: now)
         perform(returns)
         perform(executor.keepHouse())
-        if isRunning { perform(content.keepHouse(replica.table, at: now)) }
+        if isRunning { perform(content.keepHouse(replica.table, wall: wallTime, at: now)) }
         sendFutureMessages()
     }
 
@@ -284,9 +295,11 @@ package struct Node: Sendable {
         troubleWatch.update(
             isDiskFull: dispatcher.scheduler.stealer.pressure?.isDiskFull == true, membership, lock,
             executor.lease, lifecycle, at: now)
+        let missing =
+            dispatcher.scheduler.systemFiles.missingForQueued
+            + dispatcher.scheduler.volumes.announcements(in: table)
         let actions = troubleWatch.announce(
-            troubles(at: now), missingFiles: dispatcher.scheduler.systemFiles.missingForQueued,
-            in: own.metadata, at: now)
+            troubles(at: now), missingFiles: missing, in: own.metadata, at: now)
         perform(actions)
     }
 

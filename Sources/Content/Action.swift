@@ -26,6 +26,10 @@ package enum Action: TargetAction {
     indirect case markResults(ResultMarking)
     /// Record in the table that this node keeps, or no longer keeps, an attempt's folder.
     indirect case noteFolder(TaskID, KeptFolders.Entry)
+    /// Write rows of the catalog of data sets to disk.
+    case persistData([DurableWrite], RegisterTicket)
+    /// The data sets to keep may have changed.
+    case dataChanged
     /// Tell a client which members store a tree.
     case replyHolders(RequestID, [NodeID])
 }

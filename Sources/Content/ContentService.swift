@@ -3,10 +3,12 @@ package import Messaging
 package import Model
 package import Table
 
-/// This node's part in keeping images and file trees on the nodes that need them.
+/// This node's part in keeping images, data sets and file trees on the nodes that need them.
 package struct ContentService: Sendable {
     /// Image names, and where each image is.
     package var images: ImageReplica
+    /// The names and versions of data sets.
+    package var data: DataReplica
     /// File trees, and where each is.
     package var trees: TreeService
     /// Requests for the files of running tasks.
@@ -18,13 +20,13 @@ package struct ContentService: Sendable {
     /// The feature levels that the members support.
     package var features: FeatureGate
 
-    /// Starts from the images, the features and the table that are on disk.
+    /// Starts from the catalogs, the features and the table that are on disk.
     package init(
-        _ images: ImageReplica, _ features: FeatureGate, _ profile: TimingProfile,
-        mutation: NodeMutation?, _ table: TaskTable, counter: QueryCounter
+        _ images: ImageReplica, _ data: DataReplica, _ features: FeatureGate,
+        _ profile: TimingProfile, mutation: NodeMutation?, _ table: TaskTable, counter: QueryCounter
     ) {
         let timing = BlobTiming(profile: profile)
-        (self.images, self.features) = (images, features)
+        (self.images, self.data, self.features) = (images, data, features)
         trees = TreeService(
             node: table.node, timing: timing, mutation: mutation, table, counter: counter)
         snapshots = Snapshots(node: table.node, timing: timing)
@@ -36,9 +38,36 @@ package struct ContentService: Sendable {
         folders.review(trees, table, at: now)
     }
 
-    /// Removes kept folders if the disk needs the room; call it every few seconds.
-    package mutating func keepHouse(_ table: TaskTable, at now: Instant) -> [Action] {
-        folders.keepHouse(trees.stored.room, table, at: now)
+    /// Expires data sets, and removes kept folders if the disk needs the room; call it every few seconds.
+    package mutating func keepHouse(_ table: TaskTable, wall: WallTime, at now: Instant) -> [Action]
+    {
+        data.keepHouse(wall: wall, at: now) + folders.keepHouse(trees.stored.room, table, at: now)
+    }
+
+    /// Adds a version of a data set, or removes some.
+    package mutating func change(
+        _ change: DataChange, for request: RequestID, wall: WallTime, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        if case .put(let tree, _) = change.kind {
+            if let refusal = features.refusalOfData { throw refusal }
+            guard trees.stored[tree.digest] != nil else { throw .noSuchTree }
+        }
+        return try data.change(change, for: request, wall: wall, at: now)
+    }
+
+    /// Pins the versions of data sets that are kept now, and no others.
+    package mutating func pinData(wall: WallTime, at now: Instant) -> [Action] {
+        trees.setDataSets(data.kept(at: wall), at: now)
+    }
+
+    /// Nodes that probably store a tree, this one first; no peer is asked.
+    package func likelyHolders(of tree: BlobDigest, from node: NodeID) -> [NodeID] {
+        var holders = trees.stored[tree] == nil ? [] : [node, trees.repair.partner(of: tree)]
+        if let origin = trees.index[tree]?.origin {
+            let others = (features.peers + [node]).filter { $0 != origin }
+            holders += [origin, Rendezvous.ranked(others, for: origin).first]
+        }
+        return holders.compactMap { $0 }
     }
 
     /// Acts on a deadline, if it still matters.
@@ -62,6 +91,7 @@ package struct ContentService: Sendable {
         images.blobPeers = features.peers
         images.ownerPeers = Set(features.peers(with: .schedules))
         return trees.peersChanged(features.peers, at: now) + news
+            + data.peersChanged(features.peers(with: .release6), at: now)
     }
 
     /// The command to copy a tree to other nodes; throws if too many are pending.
@@ -84,15 +114,15 @@ package struct ContentService: Sendable {
         return .locate(tree, for: owner)
     }
 
-    /// The command to count the copies of trees; throws if too many searches are pending.
-    package func count(_ digests: [BlobDigest], for request: RequestID) throws(Refusal)
+    /// The command to count or list the copies of trees; throws if too many searches are pending.
+    package func count(_ digests: [BlobDigest], for owner: TreeSearches.Owner) throws(Refusal)
         -> TreeService.Command
     {
         guard (1...BlobMessage.treesMax).contains(digests.count) else {
             throw Refusal(.invalid, "one search is for 1 to \(BlobMessage.treesMax) trees")
         }
         try checkSearchCount()
-        return .count(digests, for: request)
+        return .count(digests, for: owner)
     }
 
     private func checkSearchCount() throws(Refusal) {

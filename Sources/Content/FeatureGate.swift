@@ -76,6 +76,9 @@ package struct FeatureGate: Sendable {
                 + "gone permanently")
     }
 
+    /// Why the cluster cannot store data sets; `nil` if it can.
+    package var refusalOfData: Refusal? { refusal(of: .release6, to: "store data sets") }
+
     /// Reads the members' levels, and sends the forgotten members to newly reachable peers.
     mutating func update(_ membership: Membership, reachable: [NodeID]) -> [Action] {
         older = membership.members(below: .current).filter {
@@ -134,7 +137,7 @@ package struct FeatureGate: Sendable {
 extension TaskSpec {
     /// The level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
-        guard !livesAtHome, homePaths.isEmpty else { return .release6 }
+        guard !livesAtHome, homePaths.isEmpty, data.isEmpty else { return .release6 }
         guard onPartition != .pause, grid.isEmpty, !replacesInWords else { return .release5 }
         guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }
         guard !needsClientProgram, !hasIndexArgument else { return .release4 }

@@ -42,6 +42,10 @@ package enum APIPaths {
     package static let access = "/v1/access"
     /// Images: `GET` lists, `POST ?name=` imports the body, `DELETE ?name=` removes a name.
     package static let images = "/v1/images"
+    /// Data sets: `GET` lists their versions.
+    package static let data = "/v1/data"
+    /// One data set: `PUT` adds a version, `POST /check` prepares that, and `DELETE` removes versions.
+    package static func data(_ name: String) -> String { "\(data)/\(name)" }
     /// The most bytes that an import may have.
     package static let importSizeBytesMax = 32 << 30
     /// Blobs: `POST` stores several, `PUT /DIGEST` one, and `GET /DIGEST?tree=DIGEST` reads one of a tree.

@@ -2,6 +2,7 @@
 
 import { actionOverlays } from "./actions.js";
 import { authenticationError, hasToken, setToken } from "./api.js";
+import { dataView } from "./data-view.js";
 import { h, render } from "./dom.js";
 import { releaseTails } from "./failed-members.js";
 import { onRedraw, redraw } from "./frame.js";
@@ -31,6 +32,7 @@ const SECTIONS = [
   { path: "timeline", title: "Timeline", list: timelineView },
   { path: "nodes", title: "Nodes", list: nodesView, item: nodeView },
   { path: "schedules", title: "Schedules", list: schedulesView, item: scheduleView },
+  { path: "data", title: "Data", list: dataView },
   { path: "users", title: "Users", list: usersView },
 ];
 

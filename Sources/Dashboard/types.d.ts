@@ -104,6 +104,10 @@ type LogFrame = {
 type TreeEntry = { name: string; path: string; kind: string; size_bytes?: number; target?: string };
 
 type Run = { due?: string; manual: boolean; state?: string; skipped?: number; task?: Task };
+type DataVersion = {
+  name: string; version: string; state: string; tree: { size_bytes: number; entries: number };
+  owner: string; created: string; kept_until?: string; nodes: string[];
+};
 type Schedule = {
   id: string; name: string; state: string; cron: string; time_zone: string; overlap: string; command: string[];
   submitter?: string; submitted: string; next_run?: string; last_run?: Run; waits_for?: string;

@@ -11,6 +11,9 @@ static const unsigned char api_js[] = {
 static const unsigned char attention_js[] = {
 #embed "../Dashboard/attention.js"
 };
+static const unsigned char data_view_js[] = {
+#embed "../Dashboard/data-view.js"
+};
 static const unsigned char dom_js[] = {
 #embed "../Dashboard/dom.js"
 };
@@ -121,6 +124,7 @@ static const magpie_embedded_file files[] = {
     {"actions.js", actions_js, sizeof actions_js},
     {"api.js", api_js, sizeof api_js},
     {"attention.js", attention_js, sizeof attention_js},
+    {"data-view.js", data_view_js, sizeof data_view_js},
     {"dom.js", dom_js, sizeof dom_js},
     {"failed-members.js", failed_members_js, sizeof failed_members_js},
     {"files.js", files_js, sizeof files_js},

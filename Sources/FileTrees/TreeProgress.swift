@@ -7,8 +7,10 @@ package struct TreeProgress: Hashable, Sendable {
     /// Files, folders and links.
     package var entryCount: UInt64 = 0
 
-    /// Starts at zero.
-    package init() {}
+    /// Starts at zero by default.
+    package init(entryCount: UInt64 = 0, sizeBytes: UInt64 = 0) {
+        (self.entryCount, self.sizeBytes) = (entryCount, sizeBytes)
+    }
 
     /// The totals of a whole tree.
     package init(_ tree: FileTree) {

@@ -153,4 +153,8 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresBusyGPUs
     /// Claims tasks despite a machine fault that prevents running them.
     case ignoresMachineFaults
+    /// Treats a data set as a tree that nothing names.
+    case forgetsDataSets
+    /// Drops its copy of a data set to make room, although fewer than two other nodes have one.
+    case dropsDataCopies
 }

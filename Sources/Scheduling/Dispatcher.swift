@@ -32,8 +32,10 @@ package struct Dispatcher: Sendable {
     package var schedules: Schedules
     /// Gathers, starts and stops the ranks of multi-node tasks.
     package var ranks: TaskRanks
+    /// Which tasks wait for the nodes that have their data.
+    package private(set) var dataWaits: DataWaits
     let mutation: NodeMutation?
-    private let dataDelayMax: Duration
+    private let blindDataDelayMax: Duration
 
     /// Starts from the table and the limits on disk.
     package init(
@@ -49,7 +51,9 @@ package struct Dispatcher: Sendable {
         arrays = TaskArrays(node: node, configuration, table, at: now)
         schedules = Schedules(configuration, table, at: now)
         ranks = TaskRanks(configuration)
-        (mutation, dataDelayMax) = (configuration.mutation, configuration.policy.dataDelayMax)
+        dataWaits = DataWaits(policy: configuration.policy)
+        mutation = configuration.mutation
+        blindDataDelayMax = configuration.policy.blindDataDelayMax
     }
 
     /// The earliest time at which a component needs a step without an event.
@@ -59,6 +63,7 @@ package struct Dispatcher: Sendable {
         next.bringForward(to: arrays.nextDeadline)
         next.bringForward(to: schedules.nextDeadline)
         next.bringForward(to: ranks.nextDeadline)
+        next.bringForward(to: dataWaits.nextReview)
         return next
     }
 
@@ -78,7 +83,7 @@ package struct Dispatcher: Sendable {
         }
     }
 
-    /// Wakes the components whose deadline has passed, except `limits`.
+    /// Wakes the components whose deadline has passed, except `limits` and `dataWaits`.
     package mutating func deadlineReached(at now: Instant) {
         if scheduler.nextDeadline ?? .distantFuture <= now { scheduler.wake() }
         if ranks.nextDeadline ?? .distantFuture <= now { ranks.wake(at: now) }
@@ -104,21 +109,26 @@ package struct Dispatcher: Sendable {
 
     /// Passes a record to the scheduler, arrays and ranks; `nil` if it is not in the table.
     package mutating func track(
-        _ task: TaskID, _ record: TaskRecord?, _ table: TaskTable, at now: Instant
+        _ task: TaskID, _ record: TaskRecord?, _ table: TaskTable, _ membership: Membership,
+        at now: Instant
     ) -> [Action] {
         scheduler.trackHolder(of: task, record, at: now)
+        if record?.state != .queued { dataWaits.forget(task) }
+        let passed = scheduler.volumes.observe(task, record, on: table.node)
         trackWait(of: task, record)
         guard let record else {
             arrays.setAside(task, at: now)
             return []
         }
         guard record.kind.hasState else { return [] }
+        dataWaits.observe(record, at: now)
         if !record.kind.runs {
             arrays.review(
                 task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record),
-                isEligible: scheduler.mayRun(record.spec), at: now)
+                isEligible: scheduler.mayClaim(record, membership), at: now)
         }
         return ranks.changed(record, table, at: now)
+            + (passed.flatMap { $0 == task ? nil : [.reconsider($0)] } ?? [])
     }
 
     /// Offers a task for stealing, or withdraws it; returns whether it is a new candidate to run.
@@ -141,8 +151,11 @@ package struct Dispatcher: Sendable {
     }
 
     /// Delays new candidates with this spec, counting from `start`, if this node lacks their data.
+    ///
+    /// `owner` is the task itself, or the array of new chunks.
     package mutating func yieldToData(
-        of spec: TaskSpec, _ tasks: [TaskID], since start: Instant, _ table: TaskTable,
+        of spec: TaskSpec, _ tasks: [TaskID], for owner: TaskID, since start: Instant,
+        _ table: TaskTable,
         _ membership: Membership, _ content: ContentService, at now: Instant
     ) {
         // Until the stored trees have been listed, every tree looks missing.
@@ -152,9 +165,28 @@ package struct Dispatcher: Sendable {
         let data = DataDelay(
             for: spec, parentOutputs: ParentOutputs.ofSingleTasks(for: spec, table),
             trees: content.trees.stored, imageBytes: content.images.missingBytes(of: spec.rootfs))
-        let end = start + data.length(atMost: dataDelayMax)
+        if let tree = spec.dataTrees.first(where: content.trees.lacksRoom),
+            Eligibility.anyPeerMayRun(spec, membership)
+        {
+            dataWaits.begin(owner, spec, lackingRoomFor: tree, at: now)
+        }
+        var end = start + data.length(atMost: blindDataDelayMax)
+        if dataWaits.holdsBack(owner) { end = max(end, now + DataWaits.renewal) }
         guard end > now, Eligibility.anyPeerMayRun(spec, membership) else { return }
+        dataWaits.begin(owner, spec, data, at: now)
         for task in tasks { scheduler.handle(.yielded(task, until: end), at: now) }
+    }
+
+    /// Renews the delays of the tasks that a node with their data will probably take in time.
+    package mutating func reviewDataWaits(
+        _ table: TaskTable, _ membership: Membership, _ content: ContentService, wall: WallTime,
+        at now: Instant
+    ) {
+        let held = dataWaits.review(
+            scheduler.holders, arrays, content, table, membership, wall: wall, at: now)
+        for task in held.flatMap({ [$0] + arrays.offeredChunks(of: $0).sorted() }) {
+            scheduler.handle(.yielded(task, until: now + DataWaits.renewal), at: now)
+        }
     }
 
     // MARK: From the lock to a container

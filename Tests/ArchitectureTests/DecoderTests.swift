@@ -49,6 +49,8 @@ import Testing
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
         "WorkerRecord", "WorkerRecord.Loss", "StartRecord",
+        // Generic, and fuzzed as `LimitMessage` and `DataMessage`.
+        "RegisterMessage",
         // These types decode the client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",

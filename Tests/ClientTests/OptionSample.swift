@@ -360,6 +360,23 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 --after-any 01900000-0000-7000-8000-000000000001 \#
                 --upload-from 01900000-0000-7000-8000-000000000002:out true
                 """#),
+        OptionSample(
+            testDescription: "a data set",
+            request: #"""
+                {"command":["true"],"data":["pets@3f2a:data"]}
+                """#,
+            wire: #"""
+                PwEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPAMAAACGARcBBHBl\#
+                dHMEM2YyYQovd29yay9kYXRhAA==
+                """#,
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"data":["pets@3f2a:/work/data"],"files":{},\#
+                "grace_seconds":10,"memory":67108864,"network":"none","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: #"""
+                client run --data pets@3f2a:/work/data true
+                """#),
     ]
 
     /// The properties of the released OpenAPI schema `Spec`, without their descriptions.

@@ -86,7 +86,8 @@ import Testing
         let views = specs.map { SpecView($0) }
         let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
         let setByNodes = [
-            "account", "retried", "scheduleRole", "sketches", "submitter", "submittingTask",
+            "account", "dataHolders", "retried", "scheduleRole", "sketches", "submitter",
+            "submittingTask",
             "hasTrustedSubmitter", "unknownFields",
         ]
         // The API omits software digests, so these samples can't set `software`;

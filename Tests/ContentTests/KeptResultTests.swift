@@ -228,8 +228,9 @@ import Testing
             Issue.record("no answer")
             return
         }
-        let own = StoreUse(
+        var own = StoreUse(
             usedBytes: 500, unfetchedBytes: 300, budgetBytes: 1_000, freeBytes: 3_500)
+        own.dataRoomBytes = 1_800
         #expect(try uses.count == 2 && uses[cluster.node(0) { $0.id }] == own)
     }
 }

@@ -18,7 +18,7 @@ import Testing
     ) throws -> Refusal.Code? {
         let request = NodeRequest.nameImage(
             try #require(ImageName(text)), content.map { ImageBench.digest([$0]) }, sizeBytes: 1,
-            by: user.map { ImageAuthor(name: $0, isRestricted: $0 != "admin") })
+            by: user.map { CatalogAuthor(name: $0, isRestricted: $0 != "admin") })
         return try #require(cluster.reply(node, request)).refusal?.code
     }
 
@@ -61,10 +61,10 @@ import Testing
         var catalog = ImageCatalog()
         var entry = ImageEntry(digest: nil, sizeBytes: 0, stamp: 1, node: .none)
         entry.owner = "alice"
-        let names = (0...ImageAuthor.namesMax).compactMap { ImageName("tool:\($0)") }
+        let names = (0...CatalogAuthor.namesMax).compactMap { ImageName("tool:\($0)") }
         func isRefused(_ index: Int, _ user: String) -> Bool {
             catalog.refusal(
-                ofChanging: names[index], by: ImageAuthor(name: user, isRestricted: true)) != nil
+                ofChanging: names[index], by: CatalogAuthor(name: user, isRestricted: true)) != nil
         }
         for name in names.dropFirst(2) { _ = catalog.join(.init(name: name, entry: entry)) }
         #expect(!isRefused(1, "alice"))

@@ -32,7 +32,7 @@ import TreeFixtures
                 "GET /v1/tasks/{id}/why", "GET /v1/tasks/{id}/events", "GET /v1/images",
                 "GET /v1/images/lookup", "GET /v1/usage", "GET /v1/cron", "GET /v1/schedules",
                 "GET /v1/schedules/{id}", "GET /v1/schedules/{id}/runs",
-                "GET /v1/health", "GET /v1/nodes/{id}/drain", "GET /v1/limits",
+                "GET /v1/health", "GET /v1/nodes/{id}/drain", "GET /v1/limits", "GET /v1/data",
             ]
         ),
         (
@@ -73,7 +73,13 @@ import TreeFixtures
                 "POST /v1/schedules/{id}/runs", "DELETE /v1/schedules/{id}",
             ]
         ),
-        ("alice boss", ["DELETE /v1/images"]),
+        (
+            "alice boss",
+            [
+                "DELETE /v1/images", "PUT /v1/data/{id}", "POST /v1/data/{id}/check",
+                "DELETE /v1/data/{id}",
+            ]
+        ),
         ("reader ci boss", ["GET /metrics"]),
         (
             "boss",
@@ -182,7 +188,7 @@ import TreeFixtures
             let ids = [
                 "tasks": [task, String(task.suffix(10)), array, "\(array)_1"], "calls": [session],
                 // Use a long token ID: a short prefix could match a caller's own token by chance.
-                "schedules": ["yearly"], "api-tokens": ["ffffffffffff"],
+                "schedules": ["yearly"], "data": ["pets"], "api-tokens": ["ffffffffffff"],
                 "blobs": ["\(files.data)?tree=\(files.tree)"], "trees": ["\(files.tree)"],
             ]
             for (admitted, route) in Self.table.flatMap({ row in
@@ -198,6 +204,19 @@ import TreeFixtures
                     }
                     if kind == "images" { try await Self.nameImage(api) }
                     if kind == "schedules" { _ = try await team.schedule("alice") }
+                    if kind == "data" {
+                        let own = try await team.upload("alice", "shared")
+                        #expect(
+                            try await team.ask("alice", "PUT /v1/data/pets", own.json).status == 200
+                        )
+                        // The owner is checked only for a request that names a stored tree.
+                        if route.hasPrefix("PUT") {
+                            let status = try await team.ask(name, "PUT /v1/data/pets", own.json)
+                                .status
+                            #expect(status == (isAdmitted ? 200 : 403), "\(route) as \(name)")
+                            continue
+                        }
+                    }
                     for id in route.contains("{id}") ? ids[kind] ?? ["ff"] : [""] {
                         let line = route.replacing("{id}", with: id).replacing(
                             "{numbers}", with: "0")
@@ -219,7 +238,7 @@ import TreeFixtures
     }
 
     private static func nameImage(_ api: TestAPI) async throws {
-        let alice = ImageAuthor(name: "alice", isRestricted: false)
+        let alice = CatalogAuthor(name: "alice", isRestricted: false)
         let (name, digest) = (try #require(ImageName("tool")), ImageDigest(of: [1]))
         _ = try await api.driver.request(.nameImage(name, digest, sizeBytes: 1, by: alice))
     }

@@ -87,7 +87,7 @@ import Testing
             #expect(
                 unlogged == [
                     "blobs", "blobs.read", "blobs.missing", "blobs.put", "trees", "trees.copies",
-                    "calls.input",
+                    "data.check", "calls.input",
                     "calls.resize", "tasks.fetched",
                 ])
         }

@@ -40,7 +40,7 @@ import TreeFixtures
         let cache = UploadCache(path: "\(scratch.path)/cache")
         var (options, packed) = (PackOptions(), UInt64(0))
         (options.cache, options.presentBlobs, options.growthSource) = (
-            cache, Set(cache.blobs()), blobs
+            cache, BlobSet(cache.blobs()), blobs
         )
         (options.isUntrusted, options.progress) = (true, { packed = $0.sizeBytes })
         let tree = try TreePacker.pack(

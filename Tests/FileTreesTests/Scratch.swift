@@ -119,7 +119,7 @@ final class TestStore: BlobSink, BlobSource {
     func upload(_ path: String, cache: UploadCache) throws -> PackResult {
         try pack(path) {
             $0.cache = cache
-            $0.presentBlobs = Set(cache.blobs().filter { blobs[$0] != nil })
+            $0.presentBlobs = BlobSet(cache.blobs().filter { blobs[$0] != nil })
         }
     }
 

@@ -158,6 +158,28 @@ struct MountedInputTests {
         }
     }
 
+    @Test func `a large tree outlives a reboot, but only once it is synced`() async throws {
+        try await RunnerBench.run { bench in
+            let spec = bench.task(
+                "wc -c <big", inputs: try bench.upload("head -c 65M /dev/urandom >big"))
+            let top = UnpackedTrees.directory(in: bench.folder)
+            let boot = "\(top)/\(Files.bootID)"
+            bench.settle(try await bench.complete(spec).id, .remove)
+            let key = try #require(Files.names(in: boot).first { $0 != "trash" })
+            for isSynced in [true, false] {
+                try await eventually("the tree is synced") { Files.exists("\(boot)/\(key)/synced") }
+                if !isSynced { Files.remove("\(boot)/\(key)/synced") }
+                try #require(rename(boot, "\(top)/earlier-\(isSynced)") == 0)
+                try bench.restart()
+                _ = bench.runner.recover()
+                let again = try await bench.complete(spec)
+                #expect(again.text == "\(65 << 20)\n")
+                #expect(bench.runner.unpackedUsage.missCount == (isSynced ? 0 : 1))
+                bench.settle(again.id, .remove)
+            }
+        }
+    }
+
     @Test func `the budget takes the least recently used trees, and none that is in use`()
         async throws
     {

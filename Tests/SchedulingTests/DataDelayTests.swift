@@ -45,7 +45,7 @@ import Testing
     ) {
         let begin = cluster.now
         cluster.submit(number, spec)
-        cluster.run(for: .seconds(10)) { cluster.hasStarted(number) }
+        cluster.run(for: .seconds(30)) { cluster.hasStarted(number) }
         let start = try #require(cluster.starts.first { $0.id.task == FileCluster.task(number) })
         return ((cluster.now - begin).seconds, start.node)
     }

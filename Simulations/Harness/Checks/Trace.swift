@@ -222,6 +222,7 @@ package struct Trace {
         case .treeCopies(let copies): UInt64(copies) << 8 | 95
         case .treeHolders(let holders): UInt64(holders.count) << 8 | 96
         case .copyCounts(let counts): UInt64(counts.count) << 8 | 103
+        case .allHolders(let holders): UInt64(holders.count) << 8 | 104
         case .stores(let uses): UInt64(uses.count) << 8 | 100
         case .snapshot: 97
         case .canceled(let tasks): UInt64(tasks.count) << 8 | 98

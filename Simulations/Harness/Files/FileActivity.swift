@@ -44,6 +44,14 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case systemFileMissed
     /// A task's first claim went to a node without its data, and that node's wait was checked.
     case dataAwaited
+    /// A node acknowledged a version of a data set.
+    case dataPut
+    /// A container was created with a data set.
+    case dataUsed
+    /// A node dropped its copy of a data set to make room.
+    case dataCopyDropped
+    /// A version of a data set had lost to another that was put during a partition.
+    case dataDisplaced
     /// A periodic checkpoint was recorded, and its copies were counted.
     case checkpointRecorded
     /// A node reported an attempt's end with the last save of its program.

@@ -7,6 +7,8 @@ enum TreeSource: Hashable {
     case inputs(Int)
     /// An installed folder, which is large; the versions of a family differ in a few bytes.
     case software(family: Int, version: Int)
+    /// A version of a data set.
+    case data(Int)
     /// The files that one attempt has left.
     case outputs(ContainerID)
     /// The list of an attempt's deleted and unchanged inputs.
@@ -75,6 +77,7 @@ struct TreeLibrary {
         switch source {
         case .inputs(let number): [1, UInt64(number)]
         case .software(let family, let version): [5, UInt64(family), UInt64(version)]
+        case .data(let number): [11, UInt64(number)]
         case .outputs(let id): [2] + words(of: id)
         case .marks(let id): [10] + words(of: id)
         case .log(let id): [3] + words(of: id)

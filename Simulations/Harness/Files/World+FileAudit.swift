@@ -11,7 +11,7 @@ extension World {
     func auditFiles() {
         guard checker.violation == nil, scenario.features >= .files else { return }
         let repairTime = blobTiming.auditInterval + blobTiming.repairDelay + World.slack
-        demand(within: repairTime) { missingCopy ?? untoldRemoval ?? untoldFolder }
+        demand(within: repairTime) { missingCopy ?? missingData ?? untoldRemoval ?? untoldFolder }
         auditStart = now
         for job in clients.jobs where job.leavesTrees && !checker.isCollected(job.id) {
             readResults(of: job, on: machines[files.random.index(below: machines.count)])
@@ -87,7 +87,7 @@ extension World {
         switch files.library.source(of: tree) {
         case .outputs(let id), .marks(let id), .log(let id), .checkpoint(let id, _, _):
             machine.node?.task(job(owning: id.task)?.id ?? id.task) != nil
-        case .inputs, .software, .snapshot, .part, nil: false
+        case .inputs, .software, .data, .snapshot, .part, nil: false
         }
     }
 

@@ -55,6 +55,7 @@ extension World {
         guard !isStudy, let job = job(owning: id.task) else { return }
         treeChecker.noteCreation(of: id)
         checkSoftware(of: spec, id, on: machine)
+        checkData(of: spec, id, job, on: machine)
         guard !inputs(of: job).allSatisfy(machine.blobs.has) else { return }
         checker.fail("\(machine.name) created \(id) without its inputs", at: now)
     }
@@ -102,7 +103,9 @@ extension World {
                 let id = ContainerID(task: status.id, token: attempt.token)
                 guard treeChecker.isNewFailureWithoutInputs(id, of: job.id) else { continue }
                 if hasParentWithoutOutputs(job) { continue }
-                let trees = inputs(of: job) + parentCheckpoints(of: job, on: machine)
+                let trees =
+                    inputs(of: job) + parentCheckpoints(of: job, on: machine)
+                    + status.spec.dataTrees.map(\.digest)
                 checkLoss(of: trees, for: status.id, on: machine)
             }
         }
@@ -151,6 +154,7 @@ extension World {
         checkRemovals(among: trees, by: machine)
         for tree in trees {
             let need = need(of: tree, on: machine)
+            if need == .dataSet { checkDrop(ofData: tree, by: machine) }
             count(need == nil ? .treeDropped : .treeEvicted)
             guard let need else { continue }
             if [.openInputs, .imports, .checkpoint].contains(need)
@@ -177,6 +181,7 @@ extension World {
         let latest = now - 2 * blobTiming.evictionGrace.nanoseconds
         return machine.blobs.inventory.map(\.digest).first { tree in
             !dropped.contains(tree) && need(of: tree, on: machine) == .endedInputs
+                && !jobs(naming: tree).isEmpty
                 && jobs(naming: tree).allSatisfy { $0.ended ?? .max < latest }
         }
     }
@@ -198,6 +203,7 @@ extension World {
     enum TreeNeed: String {
         case openInputs = "the inputs of a task that has not ended"
         case checkpoint = "the newest checkpoint of a task that has not ended"
+        case dataSet = "a kept version of a data set"
         case imports = "outputs that a dependent is going to take"
         case outputs = "the outputs of a task that it keeps"
         case endedInputs = "the inputs of a task that it keeps"
@@ -210,6 +216,7 @@ extension World {
             let known = jobs(naming: tree).compactMap { machine.node?.task($0.id) }
             guard !known.isEmpty else { return nil }
             return known.contains { !$0.state.isTerminal } ? .openInputs : .endedInputs
+        case .data: return need(ofData: tree, on: machine)
         case .outputs(let id), .marks(let id), .log(let id):
             return need(of: tree, leftBy: id.task, on: machine)
         case .checkpoint(let id, _, _): return need(ofCheckpoint: tree, of: id.task, on: machine)
@@ -250,7 +257,7 @@ extension World {
         case .inputs, .software: clients.jobs.filter { $0.uploads.contains { $0.digest == tree } }
         case .outputs(let id), .marks(let id), .log(let id), .checkpoint(let id, _, _):
             [job(owning: id.task)].compactMap { $0 }
-        case .snapshot, .part, nil: []
+        case .data, .snapshot, .part, nil: []
         }
     }
 

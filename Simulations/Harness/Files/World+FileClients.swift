@@ -42,7 +42,7 @@ extension World {
         return false
     }
 
-    /// Whether a node may refuse a task: it lacks an upload, or a member's version is too old.
+    /// Whether a node may refuse a task: it lacks an upload, or a member is too old.
     func mayRefuse(_ job: Job, by machine: Machine, asked: Int64) -> Bool {
         isBeyondOlderNodes(job.spec)
             || job.uploads.contains { machine.blobs.storedSince($0.digest) ?? .max >= asked }

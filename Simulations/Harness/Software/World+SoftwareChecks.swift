@@ -54,7 +54,8 @@ extension World {
             .filter { files.library.family(of: $0.digest).map(held.contains) == false }
             .reduce(0.0) { $0 + Double($1.sizeBytes) }
         guard bytes > 0 else { return }
-        let seconds = min(bytes / World.fetchBytesPerSecond, scenario.policy.dataDelayMax.seconds)
+        let seconds = min(
+            bytes / World.fetchBytesPerSecond, scenario.policy.blindDataDelayMax.seconds)
         // The core rounds down to milliseconds.
         software.earliestGrants[sight] = now + Int64((seconds - 0.001) * 1e9 / VirtualClock.rateMax)
     }

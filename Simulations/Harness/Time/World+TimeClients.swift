@@ -40,6 +40,7 @@ extension World {
         guard timed.zone != nil, faults.has(.skew) else { return }
         for machine in machines {
             machine.clock.wallSkew = timed.rightSkew()
+            data.lastJumps[machine.index] = now
             tell(machine, .wallClock(machine.clock.wall(at: now)))
         }
     }
@@ -55,6 +56,7 @@ extension World {
             machine.clock.wallSkew = timed.wrongSkew(of: index)
             trace.note("\(machine.name)'s clock is off by \(machine.clock.wallSkew)", at: now)
             count(.clockJumped)
+            data.lastJumps[index] = now
             let pause = timed.random.duration(upTo: .seconds(25) * scenario.absenceScale)
             queue.insert(.time(step), at: now + pause.nanoseconds)
         }

@@ -27,6 +27,10 @@ enum ClientStep {
     case recoverLock
     /// Sets or unsets a submitter's limits.
     case changeLimits
+    /// Puts or removes a data set.
+    case changeData
+    /// Waits for the second copy of a data set that was put on a machine.
+    case copyData(BlobDigest, machine: Int)
     /// Imports an image, unless that was done.
     case importImage(Int)
     /// Waits for the second copy of an image imported on a machine.
@@ -126,6 +130,8 @@ struct Clients {
         case leave
         case drain(isLocal: Bool)
         case limits
+        case putData(DataWorkload.Put)
+        case copyData(BlobDigest)
         case files(FileRequest)
     }
 

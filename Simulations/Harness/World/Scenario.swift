@@ -88,6 +88,8 @@ package struct Scenario: Sendable {
     package var drainChance = 0.0
     /// How likely it is that an admin limits submitters during the faults, 0…1.
     package var limitChance = 0.0
+    /// The chance that a run has data sets.
+    package var dataChance = 0.0
     /// How likely it is that large tasks fill the nodes, and that many tasks are preemptible, 0…1.
     package var preemptionChance = 0.0
     /// How likely it is that some tasks run on several nodes, 0…1.

@@ -44,6 +44,8 @@ extension World {
         case .recoverLock: recoverLock()
         case .maintain: maintain()
         case .changeLimits: changeLimits()
+        case .changeData: changeData()
+        case .copyData(let tree, let index): copyData(tree, on: machines[index])
         case .importImage(let number): importImage(number)
         case .copyImage(let number, let machine): copyImage(number, on: machines[machine])
         case .forget(let node):
@@ -140,6 +142,9 @@ extension World {
         case (.bulkCancel, .canceled(let tasks)): canceledInBulk(request, tasks, by: machine)
         case (.cancel(let number), .refused(let refusal)):
             if refusal.code == .conflict { clients.jobs[number].isCancelSettled = true }
+        case (.putData(let put), .accepted): accepted(put, by: machine)
+        case (.copyData(let tree), .treeCopies(let copies)):
+            checkCopies(of: tree, copies, by: machine, asked: entry.asked)
         case (.nameImage(let number), .accepted): imageNamed(number, by: machine)
         case (.copyImage(let number), .imageCopies(let copies)):
             checkCopies(ofImage: number, copies, by: machine, asked: entry.asked)
@@ -163,6 +168,7 @@ extension World {
     private func refused(_ job: Job, _ refusal: Refusal, by machine: Machine, asked: Int64) {
         // The image's name may not have reached the node yet.
         if refusal.code == .notFound, job.spec.rootfs != .host { return }
+        if refusal.code == .notFound, !job.spec.data.isEmpty, lacksData(machine) { return }
         if refusal.code == .notFound, lacksParent(of: job.spec, machine) { return }
         if refusal.code == .conflict, mayRefuse(job, by: machine, asked: asked) { return }
         // Refusing an array is valid if it exceeds the submitter's limit on unfinished tasks.

@@ -124,7 +124,7 @@ extension World {
         if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
             return isRollingUpgrade
         }
-        if spec.onPartition == .pause { return isRollingUpgrade }
+        if spec.onPartition == .pause || !spec.data.isEmpty { return isRollingUpgrade }
         if spec.checkpoint != nil || spec.isPreemptible || spec.ranks != nil {
             return isRollingUpgrade
         }

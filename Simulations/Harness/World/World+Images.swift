@@ -29,7 +29,7 @@ extension World {
         guard machine.node?.isMember == true, !absentees.contains(machine.index) else { return }
         let image = library.images[number]
         machine.images.add(image)
-        let author = ImageAuthor(name: "importer", isRestricted: false)
+        let author = CatalogAuthor(name: "importer", isRestricted: false)
         ask(
             machine, .nameImage(image.name, image.digest, sizeBytes: 1, by: author),
             for: .nameImage(number))

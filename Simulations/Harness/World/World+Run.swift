@@ -122,6 +122,7 @@ extension World {
 
     private func runSafetyPhase() {
         guard checker.violation == nil else { return }
+        planData()
         planTimedWork()
         plan()
         planMachineWork()
@@ -226,6 +227,7 @@ extension World {
         }
         if scenario.features >= .files { files.equip(&spec, scale: scenario.fileScale) }
         software.equip(&spec, &files.library)
+        data.equip(&spec)
         checkpoints.equip(&spec)
         return spec
     }

@@ -32,6 +32,7 @@ extension World {
         }
         if let reason = unsettledDrain(among: present) { return reason }
         if let reason = unsettledLimits(among: present) { return reason }
+        if let reason = differingData(among: present) { return reason }
         if let reason = unsettledSchedule(among: present) { return reason }
         for job in clients.jobs {
             if let reason = unsettled(job) { return reason }
@@ -109,7 +110,7 @@ extension World {
     }
 
     /// Whether a disk is lost, or in a machine that is away.
-    private func isAway(_ disk: DiskIdentity) -> Bool {
+    func isAway(_ disk: DiskIdentity) -> Bool {
         disk.machine >= machines.count || machines[disk.machine].incarnation != disk.incarnation
             || absentees.contains(disk.machine)
     }
@@ -190,7 +191,7 @@ extension World {
             switch purpose {
             case .submit(let number) where !clients.jobs[number].uploads.isEmpty:
                 blobTiming.copyTimeMax
-            case .files(.copyInputs): blobTiming.copyTimeMax
+            case .files(.copyInputs), .copyData: blobTiming.copyTimeMax
             case .files(.snapshot): blobTiming.storeWait
             default: .zero
             }

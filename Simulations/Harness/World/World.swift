@@ -87,6 +87,7 @@ package final class World {
     var earlyExits: Set<ContainerID> = []
     var limits: LimitWorkload
     var software: SoftwareWorkload
+    var data: DataWorkload
     var checkpoints: CheckpointWorkload
     /// The images that tasks may need.
     let library: ImageLibrary
@@ -153,6 +154,7 @@ package final class World {
         drains = DrainWorkload(seed: scenario.seed)
         limits = LimitWorkload(seed: scenario.seed)
         software = SoftwareWorkload(seed: scenario.seed)
+        data = DataWorkload(seed: scenario.seed)
         checkpoints = CheckpointWorkload(seed: scenario.seed)
         let logStoreWait = BlobTiming(profile: scenario.profile).logStoreWait
         outputChecker = OutputChecker(storeWait: logStoreWait / VirtualClock.rateMax)

@@ -57,7 +57,7 @@ struct ClientCommand: AsyncParsableCommand {
                 name: "Cluster",
                 subcommands: [
                     NodesCommand.self, HealthCommand.self, ClusterCommand.self, LimitsCommand.self,
-                    ImageCommand.self,
+                    DataCommand.self, ImageCommand.self,
                 ]),
             CommandGroup(
                 name: "Setup",

@@ -9,6 +9,7 @@ struct DiskTickets: Sendable {
         case lock(LockTicket)
         case images(RegisterTicket)
         case limits(RegisterTicket)
+        case data(RegisterTicket)
         case admin(AdminWrite)
     }
 

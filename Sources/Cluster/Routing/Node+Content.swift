@@ -23,6 +23,11 @@ extension Node {
                 execute(.checkpoints(.copied(id, copies: copies)))
             case .markResults(let marking): table(.markResults(marking, wall: wallTime))
             case .noteFolder(let task, let entry): table(.writeKeptFolder(task, entry))
+            case .persistData(let rows, let ticket):
+                emit(.persist(rows, tickets.issue(for: .data(ticket))))
+            case .dataChanged:
+                perform(content.pinData(wall: wallTime, at: now))
+                membership.requiredFeatures = requiredFeatures
             case .replyHolders(let request, let holders):
                 emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
             }
@@ -76,7 +81,9 @@ extension Node {
         case .snapshotQuery, .lendQuery, .snapshotAnswer:
             actions = content.snapshots.received(message, from: peer, table, &queryCounter, at: now)
         case .storeQuery, .storeAnswer:
-            let own = content.trees.stored.room.use
+            var own = content.trees.stored.room.use
+            let level = membership.member(peer)?.metadata.features ?? .initial
+            if min(level, configuration.features) < .release6 { own.dataRoomBytes = nil }
             actions = content.survey.received(message, from: peer, own: own)
         case .forgotten(let node, let incarnation):
             actions = content.features.learnForgotten(node, incarnation: incarnation)
@@ -93,7 +100,7 @@ extension Node {
 
     private mutating func fetch(_ root: BlobRoot, from source: NodeID) {
         guard let peer = blobPeer(source) else { return blobs(.fetched(root, .missing)) }
-        if case .tree(let tree) = root, content.trees.index[tree]?.isUnfetched == true {
+        if case .tree(let tree) = root, content.trees.index[tree]?.isLasting == true {
             return emit(.blobs(.fetchResult(tree, from: peer)))
         }
         emit(.blobs(.fetch(root, from: peer)))

@@ -56,13 +56,15 @@ extension Node {
         case .image(let bytes): images(.received(Array(bytes), from: peer))
         case .blobs(let bytes): received(blobs: Array(bytes), from: peer)
         case .cancel where configuration.features < .arrays,
-            .limits where configuration.features < .release3:
+            .limits where configuration.features < .release3,
+            .data where configuration.features < .release6:
             perform(.drop("malformed payload"))
         case .cancel(let bytes):
             perform(dispatcher.received(cancel: Array(bytes), from: peer, table, at: now))
         case .clock(let bytes): perform(clock.received(Array(bytes), from: peer, at: now))
         case .drain(let bytes): perform(admin.drains.received(bytes, from: peer))
         case .limits(let bytes): perform(dispatcher.limits.received(bytes, from: peer, at: now))
+        case .data(let bytes): perform(content.data.received(bytes, from: peer, at: now))
         case .logQuery, .logAnswer, .logCopy, .logKept, .copyQuery:
             let actions = executor.logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)

@@ -51,7 +51,11 @@ extension Node {
             let copies = ack.copies(among: membership.members)
             trees(try content.copy(tree, for: .client(id), copies: copies))
         case .locateTree(let tree): trees(try content.locate(tree, for: .client(id)))
-        case .countCopies(let digests): trees(try content.count(digests, for: id))
+        case .countCopies(let digests): trees(try content.count(digests, for: .census(id)))
+        case .listCopies(let digests): trees(try content.count(digests, for: .listing(id)))
+        case .changeData(let change):
+            if lifecycle.hasHandedOver { throw .leavingNode }
+            perform(try content.change(change, for: id, wall: wallTime, at: now))
         case .markResults(let marking):
             table(.markResults(marking, wall: wallTime))
             emit(.reply(id, .accepted))

@@ -30,7 +30,8 @@ extension Node {
             case .yieldToData(let array, let chunks, let waited):
                 guard let spec = table.record(array)?.spec else { break }
                 dispatcher.yieldToData(
-                    of: spec, chunks, since: now - waited, replica.table, membership, content,
+                    of: spec, chunks, for: array, since: now - waited, replica.table, membership,
+                    content,
                     at: now)
             case .wakeScheduler: dispatcher.scheduler.wake()
             case .limitsChanged: limitsChanged()
@@ -47,7 +48,7 @@ extension Node {
     /// Re-evaluates a task in every component that acts on it, after any change.
     mutating func reconsider(_ task: TaskID) {
         let record = table.record(task)
-        perform(dispatcher.track(task, record, replica.table, at: now))
+        perform(dispatcher.track(task, record, replica.table, membership, at: now))
         guard let record, record.kind.runs else { return }
         if let token = record.latestAttempt?.token {
             let claim = ContainerID(task: task, token: token)
@@ -65,7 +66,8 @@ extension Node {
                 record, replica.table, membership, scheduleContext(at: now), using: &random)
         else { return }
         dispatcher.yieldToData(
-            of: record.resumingSpec, [task], since: now, replica.table, membership, content, at: now
+            of: record.resumingSpec, [task], for: task, since: now, replica.table, membership,
+            content, at: now
         )
     }
 

@@ -56,7 +56,7 @@ package enum NodeRequest: Sendable {
     case recoverLock
     /// Name a complete image in this node's store, or remove a name (`nil`); answered by `accepted`
     /// once that is on this node's disk.
-    case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64, by: ImageAuthor? = nil)
+    case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64, by: CatalogAuthor? = nil)
     /// Wait until a second node has this name and its image on disk; answered by `imageCopies`,
     /// also if the copy stalls.
     case copyImage(ImageName)
@@ -67,6 +67,10 @@ package enum NodeRequest: Sendable {
     case locateTree(BlobDigest)
     /// Count the copies of at most `BlobMessage.treesMax` trees; answered by `copyCounts`.
     case countCopies([BlobDigest])
+    /// Find all copies of at most `BlobMessage.treesMax` trees; answered by `allHolders`.
+    case listCopies([BlobDigest])
+    /// Add or remove versions of a data set; answered by `accepted` once that is on this node's disk.
+    indirect case changeData(DataChange)
     /// Mark results as fetched or discarded; answered by `accepted` before the write, since losing
     /// it only keeps them longer.
     indirect case markResults(ResultMarking)

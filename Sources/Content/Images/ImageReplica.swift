@@ -10,7 +10,7 @@ package enum ImageEvent {
     /// Name an image in this node's store, or remove a name.
     case name(
         RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime,
-        by: ImageAuthor? = nil)
+        by: CatalogAuthor? = nil)
     /// A client waits until a second node has this name and its image.
     case copy(RequestID, ImageName)
     /// A container needs the image here.

@@ -27,6 +27,7 @@ package enum BlobMessage: Equatable {
     case partAnswer(PartAnswer)
     /// How full is your store? Only for nodes with `FeatureLevel.release5`.
     case storeQuery(UInt64)
+    /// It has `dataRoomBytes` only for nodes with `FeatureLevel.release6`.
     case storeAnswer(UInt64, StoreUse)
     /// Like `snapshotQuery`, for a kept folder. Only for nodes with `FeatureLevel.release6`.
     case lendQuery(SnapshotID, ContainerID, path: String?)
@@ -72,6 +73,7 @@ package enum BlobMessage: Equatable {
         case storeQuery = 12
         case storeAnswer = 13
         case lendQuery = 14
+        case roomAnswer = 15
     }
 }
 
@@ -125,10 +127,11 @@ extension BlobMessage: WireCodable {
             answer.encode(into: &writer)
         case .storeQuery(let id): begin(.storeQuery, id)
         case .storeAnswer(let id, let use):
-            begin(.storeAnswer, id)
+            begin(use.dataRoomBytes == nil ? .storeAnswer : .roomAnswer, id)
             for bytes in [use.usedBytes, use.unfetchedBytes, use.budgetBytes, use.freeBytes] {
                 writer.varint(bytes)
             }
+            if let bytes = use.dataRoomBytes { writer.varint(bytes) }
         }
     }
 
@@ -166,10 +169,11 @@ extension BlobMessage: WireCodable {
         case .partQuery: self = .partQuery(try PartQuery(round: number, from: &reader))
         case .partAnswer: self = .partAnswer(try PartAnswer(round: number, from: &reader))
         case .storeQuery: self = .storeQuery(number)
-        case .storeAnswer:
-            let use = StoreUse(
+        case .storeAnswer, .roomAnswer:
+            var use = StoreUse(
                 usedBytes: try reader.varint(), unfetchedBytes: try reader.varint(),
                 budgetBytes: try reader.varint(), freeBytes: try reader.varint())
+            if kind == .roomAnswer { use.dataRoomBytes = try reader.varint() }
             self = .storeAnswer(number, use)
         }
     }

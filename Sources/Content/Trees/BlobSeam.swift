@@ -22,13 +22,13 @@ package enum BlobCommand: Hashable, Sendable {
     /// Always answered by `fetched`, also when the peer stalls. What has arrived is kept, so the next
     /// fetch of the same root resumes.
     case fetch(BlobRoot, from: BlobPeer)
-    /// Like `fetch`, for a result that no client has fetched; the default budget does not limit it.
+    /// Like `fetch`, for an unfetched result or a data set; the default budget does not limit it.
     case fetchResult(BlobDigest, from: BlobPeer)
     /// Remove trees, except those stored again meanwhile (their `serial` differs).
     ///
     /// Followed by `usage` once the space is free.
     case drop([StoredTree])
-    /// Exclude this many bytes of unfetched results from the store's budget.
+    /// Exclude this many bytes of unfetched results and data sets from the store's budget.
     case exempt(bytes: UInt64)
     /// Remove unpacked trees and leftovers until the disk has this many bytes free.
     case clearCaches(untilFree: UInt64)

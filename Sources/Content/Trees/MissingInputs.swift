@@ -17,6 +17,9 @@ package enum MissingInputs {
     package static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
         if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
         if tree == spec.checkpoint?.start?.tree.digest { return "its checkpoint: \(cause)" }
+        if let mount = spec.data.first(where: { $0.tree?.digest == tree }) {
+            return "the data set \(mount.label): \(cause)"
+        }
         if let folder = spec.software?.folders.first(where: { $0.tree.digest == tree }) {
             // The reason is stored in every attempt's row, and a path may be long.
             return "the folder \(folder.path.suffix(pathLengthMax)): \(cause)"

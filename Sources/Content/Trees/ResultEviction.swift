@@ -73,6 +73,17 @@ struct ResultEviction: Sendable {
     /// Resets the state when a shortage ends.
     mutating func relax() { (shortSince, offered, removal) = (nil, ([], 0), nil) }
 
+    /// Starts to hand over a spare copy of a data set, by the same promises as a result.
+    mutating func handOver(data tree: BlobDigest, _ repair: TreeRepair) -> Action {
+        handing.insert(tree)
+        let copies = DataCopies.keptCount + 1
+        return .trees(
+            .copy(tree, for: .eviction, copies: copies, preferring: repair.partner(of: tree)))
+    }
+
+    /// Whether a peer's promise is awaited.
+    var isHandingOver: Bool { !handing.isEmpty }
+
     /// Ends a tree's handover; returns whether this node may drop its copy.
     mutating func handedOver(_ tree: BlobDigest, isPromised: Bool) -> Bool {
         handing.remove(tree) != nil && isPromised

@@ -57,12 +57,23 @@ package struct StoreRoom: Sendable {
     package internal(set) var disk: DiskRoom?
     /// The summed sizes of the unfetched trees; shared blobs count repeatedly.
     var unfetchedSum: UInt64 = 0
+    /// The summed sizes of the stored data sets.
+    var dataSum: UInt64 = 0
 
     /// The space that unfetched results take.
     package var unfetchedBytes: UInt64 { min(unfetchedSum, usedBytes) }
 
     /// The bytes that do not count against the budget.
-    var exemptBytes: UInt64 { disk?.isBudgetStrict == true ? 0 : unfetchedBytes }
+    var exemptBytes: UInt64 { disk?.isBudgetStrict == true ? 0 : lastingBytes }
+
+    /// The size of the largest new data set that fits, if other trees make way.
+    var dataRoomBytes: UInt64 {
+        // Until a set is named, its blobs count against twice the default budget.
+        let ofBudget =
+            disk?.isBudgetStrict == true
+            ? share(100).less(lastingBytes) : 2 * min(share(100), .max / 2).less(budgetedBytes / 2)
+        return min(ofBudget, disk.map(roomAfterEvictions) ?? .max)
+    }
 
     /// Whether the store takes more than its budget.
     package var isOverBudget: Bool { budgetedBytes > share(100) }
@@ -72,7 +83,7 @@ package struct StoreRoom: Sendable {
         guard let disk else { return false }
         if disk.isBudgetStrict, unfetchedBytes > share(StoreRoom.lowPercent) { return true }
         return unfetchedBytes >= disk.significantBytes
-            && disk.freeBytes + usedBytes - unfetchedBytes < comfortable(disk, adding: 0)
+            && disk.freeBytes + usedBytes - lastingBytes < comfortable(disk, adding: 0)
     }
 
     /// How much the unfetched results of schedules may take.
@@ -94,9 +105,7 @@ package struct StoreRoom: Sendable {
     /// Small trees always fit, so that a full disk blocks no submission.
     func canMakeRoom(for bytes: UInt64, after promisedBytes: UInt64) -> Bool {
         guard let disk, bytes >= disk.significantBytes else { return true }
-        let free = disk.freeBytes + usedBytes - unfetchedBytes
-        return bytes
-            <= free.less(promisedBytes).less(disk.floorBytes + working(disk, unfetchedBytes))
+        return bytes <= roomAfterEvictions(on: disk).less(promisedBytes)
     }
 
     /// How many bytes to evict from trees other than unfetched results.
@@ -141,6 +150,14 @@ package struct StoreRoom: Sendable {
 
     /// The target free space, at which no unfetched result is evicted.
     var wantedFreeBytes: UInt64 { disk.map { comfortable($0, adding: 0) } ?? 0 }
+
+    /// The space of the trees that are not evicted for other trees: unfetched results and data sets.
+    private var lastingBytes: UInt64 { unfetchedBytes + min(dataSum, usedBytes - unfetchedBytes) }
+
+    private func roomAfterEvictions(on disk: DiskRoom) -> UInt64 {
+        (disk.freeBytes + usedBytes - lastingBytes)
+            .less(disk.floorBytes + working(disk, unfetchedBytes))
+    }
 
     private var budgetedBytes: UInt64 { usedBytes - exemptBytes }
 

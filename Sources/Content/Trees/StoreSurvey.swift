@@ -64,8 +64,10 @@ package struct StoreSurvey: Sendable {
 extension StoreRoom {
     /// The usage reported to peers and clients.
     package var use: StoreUse {
-        StoreUse(
+        var use = StoreUse(
             usedBytes: usedBytes, unfetchedBytes: unfetchedBytes, budgetBytes: budgetBytes ?? 0,
             freeBytes: disk?.freeBytes ?? 0)
+        use.dataRoomBytes = dataRoomBytes
+        return use
     }
 }

@@ -1,7 +1,7 @@
 package import Model
 import Table
 
-/// Indexes which file trees the task table references, and why; updated on every change.
+/// Indexes which file trees the task table and the data sets reference, and why; updated on every change.
 package struct TreeIndex: Sendable {
     /// The combined references of all tasks to one tree.
     package struct Use: Sendable {
@@ -15,16 +15,24 @@ package struct TreeIndex: Sendable {
         /// When the newest referencing task ended, or else was submitted.
         fileprivate(set) var time: WallTime
         /// The node that last made or used the tree, and so is likely to have it.
-        fileprivate(set) var likelyHolder: NodeID?
+        package fileprivate(set) var likelyHolder: NodeID?
         /// The tree's sketch, if a task supplied one.
         package fileprivate(set) var sketch: TreeSketch?
+        /// The node that took the upload, if the tree is a kept version of a data set.
+        fileprivate(set) var origin: NodeID?
 
+        /// Whether the tree is a kept version of a data set.
+        package var isDataSet: Bool { origin != nil }
+        /// Whether an unfinished task needs the tree.
+        var isNeeded: Bool { pinCount > 0 }
         /// Whether the tree must not be evicted.
-        package var isPinned: Bool { pinCount > 0 }
+        package var isPinned: Bool { isNeeded || isDataSet }
         /// Whether the tree is some task's output or log, not only an input.
         var isOutput: Bool { outputCount > 0 }
         /// Whether some task's owner may still fetch the tree.
         package var isUnfetched: Bool { unfetchedCount > 0 }
+        /// Whether the default budget does not limit the tree.
+        package var isLasting: Bool { isUnfetched || isDataSet }
         /// Whether the tree is an output that all its tasks' owners have fetched or given up.
         var isFetched: Bool { isOutput && fetchedCount == outputCount }
     }
@@ -60,6 +68,8 @@ package struct TreeIndex: Sendable {
     private var timedTasks: Set<TaskID> = []
     private var release3Tasks: Set<TaskID> = []
     private var release4Tasks: Set<TaskID> = []
+    /// The trees of the kept versions of data sets.
+    private var dataSets: Set<BlobDigest> = []
     /// How often each submitter's records name each tree.
     private var claims: [Claim: Int32] = [:]
     /// The arrays with no known submitter, because their result pages arrived first.
@@ -72,8 +82,9 @@ package struct TreeIndex: Sendable {
         self.mutation = mutation
     }
 
-    /// The level that a node needs to understand every task in the table.
+    /// The level that a node needs to understand every task in the table, and to keep data sets.
     package var requiredFeatures: FeatureLevel {
+        guard dataSets.isEmpty else { return .release6 }
         guard release4Tasks.isEmpty else { return .release4 }
         guard release3Tasks.isEmpty else { return .release3 }
         guard timedTasks.isEmpty else { return .schedules }
@@ -191,6 +202,28 @@ package struct TreeIndex: Sendable {
         return isNeeded ? trees : []
     }
 
+    /// Pins the trees of these versions of data sets; returns the trees that joined or left them.
+    mutating func setDataSets(_ versions: [DataVersion]) -> [BlobDigest] {
+        let former = dataSets
+        dataSets = []
+        for version in versions where dataSets.insert(version.tree.digest).inserted {
+            let tree = version.tree.digest
+            var use = uses[tree] ?? Use(time: version.created)
+            if !use.isDataSet { use.count += 1 }
+            (use.origin, use.likelyHolder) = (version.node, use.likelyHolder ?? version.node)
+            if !version.samples.isEmpty {
+                use.sketch = TreeSketch(tree: tree, samples: version.samples)
+            }
+            uses[tree] = use
+        }
+        for tree in former.subtracting(dataSets) {
+            uses[tree]?.origin = nil
+            uses[tree]?.count -= 1
+            if uses[tree]?.count == 0 { uses[tree] = nil }
+        }
+        return former.symmetricDifference(dataSets).sorted()
+    }
+
     // MARK: Counting
 
     private mutating func name(in record: TaskRecord, _ table: TaskTable) -> [BlobDigest] {
@@ -286,8 +319,11 @@ extension TaskSpec {
     /// The digests of `uploads`.
     package var submittedTrees: [BlobDigest] { uploads.map(\.digest) }
 
+    /// The trees that the task's record names as its inputs: its uploads and its data sets.
+    package var namedTrees: [BlobDigest] { submittedTrees + dataTrees.map(\.digest) }
+
     /// All trees that the task's container is made from.
     package var inputTrees: [BlobDigest] {
-        submittedTrees + (files?.imports.flatMap(\.trees) ?? [])
+        namedTrees + (files?.imports.flatMap(\.trees) ?? [])
     }
 }

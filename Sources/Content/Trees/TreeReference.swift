@@ -46,7 +46,7 @@ struct TreeReference: Equatable, Sendable {
             }
         }
         let (outcome, attempts) = (record.outcome, record.attempts)
-        var found: [Found] = record.spec.submittedTrees.map { tree in
+        var found: [Found] = record.spec.namedTrees.map { tree in
             let reference = TreeReference(tree: tree, role: outcome == nil ? .pinned : .inputs)
             return (reference, attempts.last { $0.started != nil }?.node, nil)
         }

@@ -72,7 +72,7 @@ package struct TreeRetention: Sendable {
         for (tree, entry) in trees {
             let (use, bytes) = (index[tree], entry.stored.diskBytes)
             guard use?.isPinned != true else {
-                if use?.isUnfetched != true { passing.pinnedBytes += bytes }
+                if use?.isUnfetched != true, use?.isDataSet != true { passing.pinnedBytes += bytes }
                 continue
             }
             guard let use, use.isUnfetched else {
@@ -168,6 +168,9 @@ package struct TreeRetention: Sendable {
         (room.usedBytes, room.budgetBytes) = (usedBytes, budgetBytes)
         isUsageCurrent = true
     }
+
+    /// Records the space that the stored data sets take.
+    mutating func setDataBytes(_ bytes: UInt64) { room.dataSum = bytes }
 
     /// Records the disk's reported usage.
     mutating func measured(_ disk: DiskRoom) { room.disk = disk }

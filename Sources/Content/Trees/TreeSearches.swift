@@ -13,10 +13,13 @@ package struct TreeSearches: Sendable {
         case mending
         /// A client that counts copies.
         case census(RequestID)
+        /// A client that wants all holders.
+        case listing(RequestID)
         /// A repair check, which ignores leaving peers and asks only part of a large cluster.
         case repair
 
         var isCensus: Bool { if case .census = self { true } else { false } }
+        var isListing: Bool { if case .listing = self { true } else { false } }
     }
 
     /// What a search has found.
@@ -41,7 +44,8 @@ package struct TreeSearches: Sendable {
 
         var missing: [BlobDigest] {
             findings.trees.filter {
-                findings.holders[$0]?.count ?? 0 < (twice.contains($0) ? 2 : 1)
+                findings.owner.isListing
+                    || findings.holders[$0]?.count ?? 0 < (twice.contains($0) ? 2 : 1)
             }
         }
     }

@@ -1,4 +1,4 @@
-package import Messaging
+import Messaging
 package import Model
 package import Table
 
@@ -28,8 +28,8 @@ package struct TreeService: Sendable {
         case check([BlobDigest])
         /// Fetch the missing blobs of damaged trees.
         case mend
-        /// Tell a client how many reachable nodes store each of these trees, up to two.
-        case count([BlobDigest], for: RequestID)
+        /// Tell a client how many reachable nodes store each of these trees, up to two, or which.
+        case count([BlobDigest], for: TreeSearches.Owner)
         case found(TreeSearches.Findings)
         case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID])
     }
@@ -47,6 +47,8 @@ package struct TreeService: Sendable {
     /// How many hints are remembered.
     private static let hintsMax = 64
 
+    private let node: NodeID
+    private let timing: BlobTiming
     private let mutation: NodeMutation?
     /// Which trees the task table names.
     package private(set) var index: TreeIndex
@@ -58,6 +60,7 @@ package struct TreeService: Sendable {
     /// Tracks which stored trees lack a second copy.
     package private(set) var repair: TreeRepair
     private var eviction: ResultEviction
+    private var data = DataCopies()
     /// The reachable peers that have `FeatureLevel.files`.
     private var peers: [NodeID] = []
     /// The peers whose copies do not count during a handover.
@@ -71,7 +74,7 @@ package struct TreeService: Sendable {
         node: NodeID, timing: BlobTiming, mutation: NodeMutation?, _ table: TaskTable,
         counter: QueryCounter
     ) {
-        self.mutation = mutation
+        (self.node, self.timing, self.mutation) = (node, timing, mutation)
         index = TreeIndex(mutation: mutation)
         stored = TreeRetention(timing: timing)
         copies = TreeCopies(node: node, timing: timing)
@@ -106,7 +109,7 @@ package struct TreeService: Sendable {
             return search([tree], for: .fetch(tried: tried), excluding: tried, at: now)
         case .check(let trees): return search(trees, for: .repair, excluding: avoided, at: now)
         case .mend: return stored.damaged.sorted().flatMap { refetch($0) }
-        case .count(let trees, let request): return search(trees, for: .census(request), at: now)
+        case .count(let trees, let owner): return search(trees, for: owner, at: now)
         case .found(let findings): return found(findings, at: now)
         case .copied(let tree, let owner, let holders):
             return copied(tree, for: owner, holders: holders, at: now)
@@ -130,6 +133,31 @@ package struct TreeService: Sendable {
                 stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
                     + (checkpoints.contains(tree) ? stored.supersede(tree, at: now) : [])
             }
+    }
+
+    /// Sets the versions of data sets that are kept.
+    mutating func setDataSets(_ versions: [DataVersion], at now: Instant) -> [Action] {
+        guard !mutation.isOn(.forgetsDataSets) else { return [] }
+        data.replace(with: versions)
+        let changed = index.setDataSets(versions)
+        guard !changed.isEmpty else { return [] }
+        stored.setDataBytes(data.diskBytes(in: stored))
+        return changed.flatMap { tree in
+            if let sketch = index[tree]?.sketch { stored.describe(sketch) }
+            return stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
+        } + stored.review(at: now)
+    }
+
+    /// Whether a tree is a data set for which this node would have no room.
+    package func lacksRoom(forData tree: FileTree) -> Bool {
+        index[tree.digest]?.isDataSet == true && !expects(tree.digest)
+            && tree.sizeBytes.less(data.sharedBytes(of: tree.digest, in: stored))
+                > stored.room.dataRoomBytes
+    }
+
+    /// Whether a tree is here, or on its way.
+    package func expects(_ tree: BlobDigest) -> Bool {
+        stored[tree] != nil || fetches.isFetching(tree)
     }
 
     /// Sets the reachable peers that have `FeatureLevel.files`.
@@ -192,6 +220,8 @@ package struct TreeService: Sendable {
         var (dropped, steps): (_, [Action]) = (sweep.chosen, [])
         if !stored.isUnderPressure {
             eviction.relax()
+        } else if sweep.isSettled, dropped.isEmpty, let spare = takeSpareData(at: now) {
+            steps = [eviction.handOver(data: spare, repair)] + stored.sweepSoon(at: now)
         } else if sweep.isSettled {
             let (trees, passing) = stored.unfetched(index, isInUse: isInUse, at: now)
             steps = ScheduleResults.bound(trees, toBytes: stored.room.schedulesBytesMax, table)
@@ -204,11 +234,25 @@ package struct TreeService: Sendable {
         return timers + drop(dropped) + steps
     }
 
+    /// A data set whose copy could make room, if other nodes promise to keep theirs.
+    private mutating func takeSpareData(at now: Instant) -> BlobDigest? {
+        guard stored.room.excessBytes > 0, !eviction.isHandingOver, !keepers.isEmpty else {
+            return nil
+        }
+        return data.takeSpare(stored, index, notOfferedSince: now - timing.auditInterval, at: now)
+    }
+
+    /// Updates the space that data sets take, after a tree has come or gone.
+    private mutating func recountData(after tree: BlobDigest) {
+        if index[tree]?.isDataSet == true { stored.setDataBytes(data.diskBytes(in: stored)) }
+    }
+
     private mutating func drop(_ trees: [BlobDigest]) -> [Action] {
         let dropped = stored.drop(trees)
         for tree in dropped {
             repair.setPartner(nil, of: tree.digest)
             eviction.keep(tree.digest)
+            recountData(after: tree.digest)
         }
         return dropped.isEmpty ? [] : [.store(.drop(dropped))]
     }
@@ -251,6 +295,7 @@ package struct TreeService: Sendable {
         let timers = stored.add(tree, isNamed: isProtected(tree.digest), at: now)
         stored.setUnfetched(tree.digest, index[tree.digest]?.isUnfetched == true)
         eviction.keep(tree.digest)
+        recountData(after: tree.digest)
         if let sketch = index[tree.digest]?.sketch { stored.describe(sketch) }
         return timers + watch(tree.digest, at: now) + fetches.stored(tree.digest)
     }
@@ -258,6 +303,7 @@ package struct TreeService: Sendable {
     private mutating func lost(_ tree: BlobDigest) -> [Action] {
         stored.remove(tree)
         repair.setPartner(nil, of: tree)
+        recountData(after: tree)
         return refetch(tree)
     }
 
@@ -309,13 +355,14 @@ package struct TreeService: Sendable {
     }
 
     private func accepts(_ request: BlobMessage.KeepRequest) -> Bool {
-        guard stored[request.tree] == nil, !fetches.isFetching(request.tree) else { return true }
+        guard !expects(request.tree) else { return true }
+        let bytes = request.diskBytes.less(data.sharedBytes(of: request.tree, in: stored))
         guard !request.isUrgent else {
-            return stored.room.canMakeRoom(for: request.diskBytes, after: fetches.promisedBytes)
+            return stored.room.canMakeRoom(for: bytes, after: fetches.promisedBytes)
         }
         return stored.room.hasSpareRoom(
-            for: fetches.promisedBytes &+ request.diskBytes,
-            isUnfetched: index[request.tree]?.isUnfetched == true)
+            for: fetches.promisedBytes &+ bytes, isUnfetched: index[request.tree]?.isLasting == true
+        )
     }
 
     // MARK: Searches and copies
@@ -360,6 +407,11 @@ package struct TreeService: Sendable {
                 (findings.holders[$0]?.count ?? 0) + (stored[$0] == nil ? 0 : 1)
             }
             return [.reply(request, .copyCounts(counts))]
+        case .listing(let request):
+            let all = findings.trees.map {
+                (stored[$0] == nil ? [] : [node]) + (findings.holders[$0] ?? [])
+            }
+            return [.reply(request, .allHolders(all))]
         case .repair: return repair.checked(findings, stored, index, at: now)
         }
     }
@@ -398,8 +450,10 @@ package struct TreeService: Sendable {
         case .outputs(let container): return [.outputCopied(container, tree)]
         case .checkpoint(let container): return [.checkpointCopied(container, copies: count)]
         case .eviction:
-            let mayGo = eviction.handedOver(tree, isPromised: !holders.isEmpty)
-            return mayGo && index[tree]?.isPinned != true ? drop([tree]) : []
+            let isData = index[tree]?.isDataSet == true && !mutation.isOn(.dropsDataCopies)
+            let isPromised = holders.count >= (isData ? DataCopies.keptCount : 1)
+            let mayGo = eviction.handedOver(tree, isPromised: isPromised)
+            return mayGo && index[tree]?.isNeeded != true ? drop([tree]) : []
         case .repair: return repair.copied(isStored: !holders.isEmpty, stored, index, at: now)
         }
     }

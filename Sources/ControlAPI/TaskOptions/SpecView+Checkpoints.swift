@@ -66,7 +66,7 @@ extension SpecView {
         }
         let mounts =
             spec.volumes.map(\.target) + spec.options.tmpfs.map(\.target)
-            + (spec.software?.folders.map(\.path) ?? [])
+            + (spec.software?.folders.map(\.path) ?? []) + spec.data.map(\.path)
         for folder in folders {
             let names = "\(TaskFiles.directory)/\(folder)".pathNames
             guard let mount = mounts.first(where: { names.starts(with: $0.pathNames) }) else {

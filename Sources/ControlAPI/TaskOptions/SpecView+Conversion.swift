@@ -26,10 +26,11 @@ extension SpecView {
         try checkCombinations(in: spec)
         try checkCounts(in: spec)
         try checkGrid(in: spec)
+        try checkData(in: spec)
         try checkCheckpoints(in: spec)
         if spec.array != nil { try SpecView.checkArray(spec) }
         if spec.files == nil,
-            spec.software != nil || spec.checkpoint != nil
+            spec.software != nil || spec.checkpoint != nil || !spec.data.isEmpty
                 || spec.dependencies.contains(where: { $0.upload != nil })
         {
             spec.files = TaskFiles(inputs: nil)

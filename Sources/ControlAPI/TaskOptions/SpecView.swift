@@ -90,6 +90,8 @@ package struct SpecView: Hashable, Sendable {
     package var checkpointEverySeconds: Double?
     /// The installed folders that travel with the task.
     package var software: SoftwareView?
+    /// The data sets, each as `NAME[@VERSION][:PATH]`.
+    package var data: [String]?
     /// The members and limits, if the task is an array.
     package var array: ArrayView?
     /// The tasks that this task waits for.

@@ -9,7 +9,8 @@ package struct TaskOption: Sendable {
     /// All options, in the order in which `client status` prints them.
     package static let all =
         SpecView.options + SpecView.rankOptions + SpecView.queueOptions + SpecView.checkpointOptions
-        + SpecView.localFolderOptions + SpecView.memberOptions + ContainerView.options
+        + SpecView.dataOptions + SpecView.localFolderOptions + SpecView.memberOptions
+        + ContainerView.options
 
     /// A property of `SpecView`, which is `nil` when the option is absent.
     package typealias Field<JSON> = any WritableKeyPath<SpecView, JSON?> & Sendable

@@ -16,6 +16,7 @@ struct APIControllers: Sendable {
     let events: EventController
     let schedules: ScheduleController
     let files: FileController
+    let data: DataController
     let images: ImageController
     let nodes: NodeController
     let cluster: ClusterController
@@ -46,6 +47,7 @@ struct APIControllers: Sendable {
         events = EventController(driver, finder)
         schedules = ScheduleController(driver, rules, trees)
         files = FileController(driver, finder, trees, access, bodies)
+        data = DataController(driver, access)
         images = ImageController(driver, defaultRegistry)
         nodes = NodeController(driver)
         cluster = ClusterController(driver)

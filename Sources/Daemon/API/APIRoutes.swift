@@ -87,6 +87,11 @@ extension APIRoute {
         APIRoute(.post, APIPaths.images + "/pull", .create.notForTasks) { $0.images.pull },
         APIRoute(.post, APIPaths.images + "/prune", .admin) { $0.images.prune },
 
+        APIRoute(.get, APIPaths.data, .everyRole) { $0.data.list },
+        APIRoute(.put, APIPaths.data("{id}"), .create) { $0.data.put },
+        APIRoute(.delete, APIPaths.data("{id}"), .create) { $0.data.remove },
+        APIRoute(.post, APIPaths.data("{id}") + "/check", .create) { $0.data.check },
+
         APIRoute(.post, APIPaths.missingBlobs, .create) { $0.files.missingBlobs },
         APIRoute(.put, APIPaths.blobs + "/{id}", .create) { $0.files.putBlob },
         APIRoute(.get, APIPaths.blobs + "/{id}", .everyRole) { $0.files.getBlob },

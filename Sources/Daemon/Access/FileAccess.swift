@@ -2,7 +2,7 @@ import Cluster
 import FileTrees
 import Model
 
-/// Limits a user to its own blobs and trees; other roles may use all.
+/// Limits a user to its own blobs and trees, and to data sets; other roles may use all.
 struct FileAccess: Sendable {
     private let driver: NodeDriver
     private let trees: ClusterTrees
@@ -21,12 +21,14 @@ struct FileAccess: Sendable {
         !caller.isRestricted || userFiles.has(.blob, blob, for: caller.name)
     }
 
-    /// Refuses a user a tree that is not its upload, its snapshot or part of its tasks.
+    /// Refuses a user a tree that is not its upload, its snapshot, part of its tasks or a data set.
     ///
     /// The refusal does not say whether the tree exists.
     func authorize(tree: BlobDigest, for caller: Caller) async throws {
         if !caller.isRestricted || userFiles.has(.tree, tree, for: caller.name) { return }
-        if try await driver.read({ $0.isTree(tree, namedBy: caller.name) }) { return }
+        if try await driver.read({ $0.isTree(tree, namedBy: caller.name) || $0.isDataSet(tree) }) {
+            return
+        }
         throw AccessDenied.forbidden(
             "tree \(tree.short) is not among the files of \(caller.name)'s tasks or recent uploads "
                 + "to this node, and the role user is limited to those; upload the files again")
@@ -37,6 +39,15 @@ struct FileAccess: Sendable {
         try await authorize(tree: tree, for: caller)
         guard digest != tree, !mayUse(blob: digest, caller) else { return }
         // The store does not check that a blob belongs to the tree, so check the manifest.
+        try await grantBlobs(of: tree, to: caller)
+        guard mayUse(blob: digest, caller) else {
+            throw Refusal(.notFound, "tree \(tree.short) has no blob \(digest.short)")
+        }
+    }
+
+    /// Lets the caller use all blobs of a tree that it may read.
+    func grantBlobs(of tree: BlobDigest, to caller: Caller) async throws {
+        guard caller.isRestricted else { return }
         do {
             for page in try TreeManifest(rootBlob: try await trees.blob(tree, of: tree)).pages {
                 grant(.blob, page, to: caller)
@@ -47,9 +58,6 @@ struct FileAccess: Sendable {
             }
         } catch let error as FileTreeError {
             throw Refusal(.storage, "could not read tree \(tree.short): \(error)")
-        }
-        guard mayUse(blob: digest, caller) else {
-            throw Refusal(.notFound, "tree \(tree.short) has no blob \(digest.short)")
         }
     }
 }

@@ -17,8 +17,8 @@ final class UserFiles: Sendable {
         var older: Set<Int> = []
     }
 
-    /// The minimum number of entries kept; a 1 TiB tree has up to about two million blobs.
-    static let rememberedCount = 3_000_000
+    /// The minimum number of entries kept; the largest data set has up to about 34 million blobs.
+    static let rememberedCount = 36_000_000
 
     private let generations = Mutex(Generations())
     private let salt = UInt64.random(in: .min ... .max)

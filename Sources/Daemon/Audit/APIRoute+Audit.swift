@@ -6,7 +6,7 @@ extension APIRoute {
     /// Routes too frequent to log: the steps of a transfer or exec session, which is logged once.
     static let unauditedPaths: Set<String> = [
         APIPaths.missingBlobs, APIPaths.readBlobs, APIPaths.blobs, APIPaths.blobs + "/{id}",
-        APIPaths.trees,
+        APIPaths.trees, APIPaths.data("{id}") + "/check",
         APIPaths.trees + "/{id}/copies", APIPaths.execSession("{id}") + "/input",
         APIPaths.execSession("{id}") + "/resize", APIPaths.task("{id}") + "/fetched",
     ]

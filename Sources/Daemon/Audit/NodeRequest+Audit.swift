@@ -26,6 +26,7 @@ extension NodeRequest {
         case .nameImage(let name, let digest, _, _):
             [("image", "\(name)"), ("digest", digest?.description)]
         case .changeLimits(let change): change.auditDetails
+        case .changeData(let change): change.auditDetails
         default: []
         }
     }
@@ -45,6 +46,7 @@ extension TaskSpec {
         [
             ("name", name), ("program", NodeRequest.program(of: command)),
             ("image", rootfs.imageName?.description),
+            ("data", data.isEmpty ? nil : data.map(\.label).joined(separator: ",")),
             ("members", array.map { "\($0.indices.count)" }),
             ("nodes", ranks.map { "\($0.count)" }),
             ("cron", schedule?.cron),
@@ -66,5 +68,14 @@ extension LimitChange {
             }
         }
         return [("submitter", submitter), ("default", submitter == nil ? "true" : nil)] + values
+    }
+}
+
+extension DataChange {
+    fileprivate var auditDetails: [AuditLine.Field] {
+        switch kind {
+        case .put(let tree, _): [("data", name), ("version", tree.digest.short)]
+        case .remove(let version): [("data", name), ("version", version)]
+        }
     }
 }

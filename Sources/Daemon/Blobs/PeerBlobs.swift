@@ -26,6 +26,7 @@ final class PeerBlobs: Sendable {
 
     /// The shortest time between two reports of progress.
     private static let progressInterval: Duration = .milliseconds(200)
+    private static let silenceMax: Duration = .seconds(1)
 
     init(
         _ root: BlobRoot, at peer: BlobPeer, client: BlobClient, traffic: BlobTraffic,
@@ -115,6 +116,18 @@ final class PeerBlobs: Sendable {
     /// The error for received bytes that do not match the blob's digest or size.
     static func wrongBytes(of blob: BlobDigest) -> BlobError {
         BlobError(.corrupt, "the received bytes do not match digest \(blob)")
+    }
+
+    /// Reports a byte of progress if none has arrived for a while.
+    ///
+    /// Checking and syncing a huge tree takes minutes, and a waiting peer must not take that for a stall.
+    func noteWork() {
+        let total = received.withLock { received -> UInt64? in
+            guard received.reportedAt + PeerBlobs.silenceMax <= .now else { return nil }
+            received = (received.bytes + 1, .now)
+            return received.bytes
+        }
+        if let total { progress(total) }
     }
 
     private func nextPiece(on connection: BlobConnection) async throws -> [UInt8]? {

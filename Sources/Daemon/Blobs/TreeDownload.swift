@@ -29,7 +29,7 @@ struct TreeDownload {
         self.tree = tree
         self.source = source
         self.store = store
-        writer = store.writer(for: purpose)
+        writer = store.writer(for: purpose) { source.noteWork() }
     }
 
     func run(resolve: @escaping SwarmFetch.Resolve) async throws {

@@ -215,7 +215,7 @@ struct ImageController: Sendable {
 }
 
 extension Caller {
-    fileprivate var author: ImageAuthor { ImageAuthor(name: name, isRestricted: isRestricted) }
+    fileprivate var author: CatalogAuthor { CatalogAuthor(name: name, isRestricted: isRestricted) }
 }
 
 extension ImageView {

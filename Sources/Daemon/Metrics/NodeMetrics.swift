@@ -76,9 +76,9 @@ struct NodeMetrics: Sendable {
             isOn: health.isHealthy)
         // Skip problems that only peers have, so that an alert fires once, on the right node.
         let own = health.findings.filter { !$0.isPeersOwn }.map(\.code)
-        // Skip findings about result copies, which are computed only on request.
+        // Skip findings about copies, which are computed only on request.
         for code in ClusterHealth.Finding.Code.allCases
-        where ![.resultsLost, .resultsOneCopy].contains(code) {
+        where ![.resultsLost, .resultsOneCopy, .dataLost, .dataOneCopy].contains(code) {
             text.gauge(
                 "magpie_health_finding", "1 for each problem or note that this node finds, else 0.",
                 [("code", code.rawValue)], isOn: own.contains(code))

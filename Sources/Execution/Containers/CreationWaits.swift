@@ -96,7 +96,7 @@ extension FileTree {
 extension Allocation {
     /// The timeout for creating the container, with at most one extra day for unpacking.
     var creationTimeMax: Duration {
-        let trees = (spec.software?.folders.map(\.tree) ?? []) + (spec.checkpoint?.startTrees ?? [])
+        let trees = spec.mountedFolders.map(\.tree) + (spec.checkpoint?.startTrees ?? [])
         let unpackTime = trees.map(\.unpackTime).reduce(
             importTime + (spec.files?.inputs?.unpackTime ?? .zero), +)
         return ContainerSupervisor.creationTimeMax + min(unpackTime, .seconds(86_400))

@@ -1,6 +1,6 @@
-import Model
+package import Model
 
 extension TaskSpec {
     /// Whether the task has ranks on several nodes, which connect to each other.
-    var spansNodes: Bool { ranks?.count ?? 1 > 1 }
+    package var spansNodes: Bool { ranks?.count ?? 1 > 1 }
 }

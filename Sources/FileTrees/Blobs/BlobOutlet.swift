@@ -1,17 +1,35 @@
 import Dispatch
+import Glibc
 import Model
 import Synchronization
 
-/// Compresses and hashes blobs, and hands them to a sink on a second thread.
+/// Compresses and hashes blobs, and hands them to a sink in order on another thread.
 final class BlobOutlet {
     private let codec = BlobCodec()
     private let sink: any BlobSink
-    private let queue = DispatchQueue(label: "magpie.tree-sink")
+    private let handover = DispatchQueue(label: "magpie.tree-sink")
     private let room = DispatchSemaphore(value: BlobOutlet.queuedCountMax)
     private let failure = Failure()
 
-    /// How many blobs may wait for the sink before the packer blocks.
-    private static let queuedCountMax = 4
+    /// How many blobs may wait to be hashed or for the sink before the packer blocks.
+    static let queuedCountMax = min(max(sysconf(Int32(_SC_NPROCESSORS_ONLN)), 4), 16)
+
+    private static let hashing = DispatchQueue(label: "magpie.tree-hash", attributes: .concurrent)
+
+    /// A blob that another thread compresses and hashes.
+    final class Queued: Sendable {
+        fileprivate let work = DispatchGroup()
+        fileprivate let result = Mutex<(stored: [UInt8], digest: BlobDigest?)>(([], nil))
+
+        /// Waits for the blob's digest.
+        var digest: BlobDigest {
+            work.wait()
+            guard let digest = result.withLock({ $0.digest }) else {
+                preconditionFailure("a queued blob was not hashed")
+            }
+            return digest
+        }
+    }
 
     private final class Failure: Sendable {
         private let first = Mutex<(any Error)?>(nil)
@@ -33,16 +51,41 @@ final class BlobOutlet {
         let stored = codec.encode(content)
         let digest = BlobDigest(hashing: stored)
         room.wait()
-        queue.async { [sink, room, failure] in
+        handOver { (stored, digest) }
+        return digest
+    }
+
+    /// Like `put`, but compresses and hashes on any free core; for the pieces of a large file.
+    func queue(_ content: UnsafeRawBufferPointer) throws -> Queued {
+        try failure.check()
+        room.wait()
+        let blob = Queued()
+        Self.hashing.async(group: blob.work) { [copy = Array(content)] in
+            let stored = copy.withUnsafeBytes { BlobCodec().encode($0) }
+            let digest = BlobDigest(hashing: stored)
+            blob.result.withLock { $0 = (stored, digest) }
+        }
+        handOver {
+            let digest = blob.digest
+            return blob.result.withLock { result in
+                defer { result.stored = [] }
+                return (result.stored, digest)
+            }
+        }
+        return blob
+    }
+
+    private func handOver(_ blob: @escaping @Sendable () -> ([UInt8], BlobDigest)) {
+        handover.async { [sink, room, failure] in
             defer { room.signal() }
             do {
+                let (stored, digest) = blob()
                 try failure.check()
                 try sink.put(stored, as: digest)
             } catch {
                 failure.record(error)
             }
         }
-        return digest
     }
 
     func put(_ content: [UInt8]) throws -> BlobDigest {
@@ -56,13 +99,13 @@ final class BlobOutlet {
 
     /// Waits until the sink has every blob.
     func finish() throws {
-        queue.sync {}
+        handover.sync {}
         try failure.check()
     }
 
     /// Drops the queued blobs, and waits for the sink to finish its current one.
     func abandon() {
         failure.record(FileTreeError.canceled)
-        queue.sync {}
+        handover.sync {}
     }
 }

@@ -13,6 +13,9 @@ package protocol BlobSource {
     /// Whether blobs may be used without checking their digests; `false` by default.
     var isTrusted: Bool { get }
 
+    /// What is known about pages that were read before; `nil` by default.
+    var pageCache: PageCache? { get }
+
     /// Lists the blobs that will be requested next, so that the source can prefetch.
     ///
     /// Each request is listed once, in order, unless a local file changes during a merge. Reading
@@ -26,6 +29,9 @@ package protocol BlobSource {
 extension BlobSource {
     /// Blobs are verified unless a source says otherwise.
     package var isTrusted: Bool { false }
+
+    /// Every page is read.
+    package var pageCache: PageCache? { nil }
 
     /// Prefetches nothing.
     package func expect(_ digests: [BlobDigest]) {}

@@ -19,10 +19,28 @@ struct ManifestValidator {
         case .entry(let entry):
             try check(entry)
         case .extent(let extent):
-            guard isInFile else { throw .damaged("it has content that belongs to no file") }
-            guard extent.length <= bytesLeft else { throw .damaged("it is larger than it states") }
-            bytesLeft -= UInt64(extent.length)
+            try checkIsInFile()
+            try count(TreeProgress(sizeBytes: UInt64(extent.length)))
         }
+    }
+
+    /// Checks a whole page; its summary has checked the records after its first entry.
+    mutating func check(_ page: PageSummary) throws(FileTreeError) {
+        if page.continuesFile { try checkIsInFile() }
+        var rest = page.size
+        if let first = page.first {
+            try check(first)
+            rest.entryCount -= 1
+        }
+        try count(rest)
+        if let last = page.last { assume(last) }
+    }
+
+    /// Goes on after an entry that is checked elsewhere, so that all its ancestors are folders.
+    mutating func assume(_ entry: TreeEntry) {
+        let lowest = entry.kind == .folder ? entry.path : entry.path.parent
+        folders = sequence(first: lowest, next: \.parent).prefix { !$0.isRoot }.reversed()
+        (previous, isInFile) = (entry.path, entry.kind == .file)
     }
 
     func finish() throws(FileTreeError) {
@@ -31,16 +49,28 @@ struct ManifestValidator {
         }
     }
 
+    private func checkIsInFile() throws(FileTreeError) {
+        guard isInFile else { throw .damaged("it has content that belongs to no file") }
+    }
+
+    private mutating func count(_ size: TreeProgress) throws(FileTreeError) {
+        guard size.sizeBytes <= bytesLeft else { throw .damaged("it is larger than it states") }
+        guard size.entryCount <= entriesLeft else {
+            throw .damaged("it has more entries than it states")
+        }
+        bytesLeft -= size.sizeBytes
+        entriesLeft -= size.entryCount
+    }
+
     private mutating func check(_ entry: TreeEntry) throws(FileTreeError) {
         var name: String { FileTreeError.quoted(entry.path.description) }
-        guard entriesLeft > 0 else { throw .damaged("it has more entries than it states") }
+        try count(TreeProgress(entryCount: 1))
         guard previous < entry.path else { throw .damaged("\(name) is repeated or out of order") }
         while folders.last?.contains(entry.path) == false { folders.removeLast() }
         guard entry.path.nameStart == folders.last.map({ $0.bytes.count + 1 }) ?? 0 else {
             throw .damaged("the parent of \(name) is not a folder")
         }
         if entry.kind == .folder { folders.append(entry.path) }
-        entriesLeft -= 1
         previous = entry.path
         isInFile = entry.kind == .file
     }

@@ -10,7 +10,8 @@ struct ManifestWriter {
     private var total = TreeProgress()
     private var followsExtent = false
 
-    private static let recordCountMin = 64
+    /// The fewest records of a page; a huge tree gets fuller pages, so that the root can list them all.
+    private var recordCountMin: Int { pages.count < TreeLimits.pageCountMax / 4 ? 64 : 640 }
     /// The mean number of records (entries or further extents) per page.
     private static let cutPeriod: UInt64 = 128
 
@@ -19,7 +20,7 @@ struct ManifestWriter {
     }
 
     mutating func append(_ record: ManifestRecord) throws {
-        if page.isFull || (page.recordCount >= Self.recordCountMin && startsPage(record)) {
+        if page.isFull || (page.recordCount >= recordCountMin && startsPage(record)) {
             try endPage()
         }
         page.append(record)

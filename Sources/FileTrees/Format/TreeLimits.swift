@@ -1,9 +1,13 @@
 /// The bounds of a file tree.
 package enum TreeLimits {
-    /// The maximum number of files, folders and links.
+    /// The maximum number of files, folders and links in a task's inputs or outputs.
     package static let entryCountMax: UInt64 = 2_000_000
-    /// The largest total size of the files.
+    /// The largest total size of the files in a task's inputs or outputs.
     package static let sizeBytesMax: UInt64 = 1 << 40
+    /// The maximum number of entries in a data set, and so in any tree.
+    package static let dataEntryCountMax: UInt64 = 20_000_000
+    /// The largest total size of a data set, and so of any tree.
+    package static let dataSizeBytesMax: UInt64 = 16 << 40
     /// The largest blob, as stored.
     package static let blobSizeBytesMax = contentSizeBytesMax + 1
     /// The longest path or link target, as in Linux.

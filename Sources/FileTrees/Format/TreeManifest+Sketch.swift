@@ -9,21 +9,16 @@ extension TreeManifest {
     package func sketch(from source: some BlobSource) throws -> TreeSketch {
         var winners = Array(
             repeating: (time: Double.infinity, sample: UInt32(0)), count: TreeSketch.sampleCount)
-        var previous: BlobDigest?
-        let codec = BlobCodec()
-        source.expect(pages)
-        for page in pages {
-            let records = try ManifestPage.records(inBlob: source.verifiedBlob(page), codec: codec)
-            for case .extent(let extent) in records where extent.blob != previous {
-                previous = extent.blob
-                let seed = extent.blob.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
+        try forEachSummary(from: source) { page in
+            for blob in page.blobs {
+                let seed = blob.digest.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
                 var generator = SeededGenerator(seed: seed)
                 for index in winners.indices {
-                    let time = -log(1 - generator.fraction()) / Double(extent.blobSizeBytes)
+                    let time = -log(1 - generator.fraction()) / Double(blob.sizeBytes)
                     if time < winners[index].time { winners[index] = (time, UInt32(seed >> 32)) }
                 }
             }
         }
-        return TreeSketch(tree: tree.digest, samples: previous == nil ? [] : winners.map(\.sample))
+        return TreeSketch(tree: tree.digest, samples: winners.filter(\.time.isFinite).map(\.sample))
     }
 }

@@ -31,8 +31,8 @@ package struct TreeManifest: Sendable {
         var reader = ByteReader(content.dropFirst(Self.mark.count + 1))
         do throws(CodecError) {
             tree = FileTree(
-                digest: digest, sizeBytes: try reader.varint(max: TreeLimits.sizeBytesMax),
-                entryCount: try reader.varint(max: TreeLimits.entryCountMax))
+                digest: digest, sizeBytes: try reader.varint(max: TreeLimits.dataSizeBytesMax),
+                entryCount: try reader.varint(max: TreeLimits.dataEntryCountMax))
             pages = try reader.list(max: TreeLimits.pageCountMax, BlobDigest.init(from:))
             try reader.end()
         } catch {
@@ -65,8 +65,7 @@ package struct TreeManifest: Sendable {
     package func forEachDataBlob(
         from source: some BlobSource, _ body: (BlobDigest) throws -> Void
     ) throws {
-        source.expect(pages)
-        for page in pages { try Self.dataBlobs(inPage: source.verifiedBlob(page)).forEach(body) }
+        try forEachSummary(from: source) { for blob in $0.blobs { try body(blob.digest) } }
     }
 
     /// Lists the entries in order, reading only pages.
@@ -102,7 +101,9 @@ package struct TreeManifest: Sendable {
 
     /// Checks the paths, order and totals of all entries, reading only pages.
     package func validate(from source: some BlobSource) throws {
-        try forEachEntry(from: source) { _ in }
+        var validator = ManifestValidator(sizeBytes: tree.sizeBytes, entryCount: tree.entryCount)
+        try forEachSummary(from: source) { try validator.check($0) }
+        try validator.finish()
     }
 
     /// The data blobs that `readFile` asks for, in order.

@@ -14,7 +14,7 @@ struct TreeReader {
     private let pages: [BlobDigest]
     private let source: any BlobSource
     private let codec = BlobCodec()
-    private var validator: ManifestValidator
+    private var validator: ManifestValidator?
     private var planned = RecentBlobs<Void>()
     private var recent = RecentBlobs<ArraySlice<UInt8>>()
     private var isSelected = false
@@ -33,6 +33,11 @@ struct TreeReader {
         self.source = source
         validator = ManifestValidator(
             sizeBytes: manifest.tree.sizeBytes, entryCount: manifest.tree.entryCount)
+    }
+
+    /// Reads only the pages of a delta, which has validated the manifest.
+    init(_ delta: TreeDelta, source: any BlobSource) {
+        (pages, self.source) = (delta.pages, source)
     }
 
     /// Yields the selected entries and their content until `body` returns `false`.
@@ -70,13 +75,13 @@ struct TreeReader {
     /// Fetches and checks the next page, which the caller has announced.
     mutating func records(inPage page: BlobDigest) throws -> [ManifestRecord] {
         let records = try ManifestPage.records(inBlob: source.verifiedBlob(page), codec: codec)
-        for record in records { try validator.check(record) }
+        for record in records { try validator?.check(record) }
         return records
     }
 
     /// Checks the totals after the last page.
     func finish() throws {
-        try validator.finish()
+        try validator?.finish()
     }
 
     private mutating func kept(

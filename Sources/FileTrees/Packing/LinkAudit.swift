@@ -15,7 +15,7 @@ package struct LooseLink: Hashable, Sendable {
 struct LinkAudit {
     private let roots: [[UInt8]]
     /// The hashes of all paths; a collision at worst hides a warning.
-    private var paths: Set<UInt64> = []
+    private var paths: [UInt64] = []
     private var linkPaths: Set<UInt64> = []
     private var links: [(path: TreePath, local: [UInt8], target: [UInt8])] = []
 
@@ -28,7 +28,7 @@ struct LinkAudit {
 
     /// Notes an entry of the tree.
     mutating func add(_ entry: TreeEntry, from item: WalkItem) {
-        paths.insert(entry.path.stableHash)
+        paths.append(entry.path.stableHash)
         guard entry.kind == .link else { return }
         linkPaths.insert(entry.path.stableHash)
         if links.count < Self.linkCountMax {
@@ -38,8 +38,10 @@ struct LinkAudit {
 
     /// The result, once all entries are added.
     var looseLinks: [LooseLink] {
-        links.filter {
-            !isInTree($0.target, from: $0.path.parent) && access(FileName($0.local).text, F_OK) == 0
+        let paths = links.isEmpty ? [] : Set(paths)
+        return links.filter {
+            !isInTree($0.target, from: $0.path.parent, paths)
+                && access(FileName($0.local).text, F_OK) == 0
         }.map {
             LooseLink(
                 localPath: String(decoding: $0.local, as: UTF8.self), path: $0.path,
@@ -47,9 +49,9 @@ struct LinkAudit {
         }
     }
 
-    private func isInTree(_ target: [UInt8], from folder: TreePath) -> Bool {
+    private func isInTree(_ target: [UInt8], from folder: TreePath, _ paths: Set<UInt64>) -> Bool {
         if let root = roots.first(where: (target + [.slash]).starts) {
-            return isInTree(Array(target.dropFirst(root.count)), from: .root)
+            return isInTree(Array(target.dropFirst(root.count)), from: .root, paths)
         }
         guard target.first != .slash else { return false }
         var path = folder

@@ -20,6 +20,8 @@ package struct PackSource: Hashable, Sendable {
     package var keptLinkTargets: [String]?
     /// Whether `__pycache__` folders are left out.
     package var omitsBytecode = false
+    /// The most names that a walk holds at once, in a folder and those above it.
+    package var entryCountMax = TreeLimits.entryCountMax
     /// Whether this source overrides what another source has at its destination.
     var outranksOthers = false
     /// Whether the source's files count as Git-ignored.
@@ -89,7 +91,9 @@ package struct PackOptions {
     /// The upload cache, read while packing and replaced on success.
     package var cache: UploadCache?
     /// The cached blobs that the receiver already has.
-    package var presentBlobs: Set<BlobDigest> = []
+    package var presentBlobs = BlobSet()
+    /// Whether the result says if a reused pack has content that is not in the tree.
+    package var auditsPacks = false
     /// The source of `presentBlobs`; if set, a file that has grown is read only from its former end.
     package var growthSource: (any BlobSource)?
     /// Files that can change without a change of status, and so bypass the cache.
@@ -102,6 +106,8 @@ package struct PackOptions {
     package var rootPaths: [String] = []
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
+    /// Called with the size of each file before it is read; a cached file is not.
+    package var willRead: (UInt64) -> Void = { _ in }
     /// Polled as often as `progress` is called, and for entries that are left out.
     package var isCanceled: () -> Bool = { false }
 
@@ -127,4 +133,6 @@ package struct PackResult: Sendable {
     package var looseLinks: [LooseLink]
     /// The size of the files that the cache supplied.
     package var reusedSizeBytes: UInt64
+    /// Whether a reused pack has content that is not in the tree, if the options ask for that.
+    package var hasPartialPack = false
 }

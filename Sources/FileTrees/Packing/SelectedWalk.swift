@@ -83,8 +83,8 @@ final class SelectedWalk {
     }
 
     private func count(_ item: WalkItem) throws(FileTreeError) {
-        let entryCountMax = min(options.entryCountMax, TreeLimits.entryCountMax)
-        let sizeBytesMax = min(options.sizeBytesMax, TreeLimits.sizeBytesMax)
+        let entryCountMax = min(options.entryCountMax, TreeLimits.dataEntryCountMax)
+        let sizeBytesMax = min(options.sizeBytesMax, TreeLimits.dataSizeBytesMax)
         total.entryCount += 1
         if item.status.kind == .file { total.sizeBytes += item.status.sizeBytes }
         guard total.entryCount <= entryCountMax else {

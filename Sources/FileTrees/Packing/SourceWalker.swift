@@ -10,11 +10,13 @@ struct WalkItem {
     var name: FileName
     /// Whether to follow `name` if it is a link: only for a source, or if `leadsElsewhere`.
     var follows: Bool
-    var source: PackSource
+    fileprivate var shared: SharedSource
     /// Whether the entry is Git-ignored but sent with a project.
     var isIgnored = false
     /// Whether this is a folder that is sent without its content.
     var isEmptied = false
+
+    var source: PackSource { shared.value }
 
     /// The entry's local path, for messages.
     var localPath: String { String(decoding: localBytes, as: UTF8.self) }
@@ -50,6 +52,15 @@ struct WalkItem {
     }
 }
 
+/// Makes a `WalkItem` cheap to copy.
+private final class SharedSource {
+    let value: PackSource
+
+    init(_ value: PackSource) {
+        self.value = value
+    }
+}
+
 /// Walks one source in the order of `TreePath`.
 ///
 /// Every step is relative to an open folder and follows no link, so no concurrent rename can lead
@@ -62,6 +73,14 @@ final class SourceWalker {
         var rules: IgnoreRules?
         /// Whether the folder was yielded; a searched one waits for a match inside it.
         var isYielded: Bool
+        var ahead = StatusBatch()
+
+        mutating func next(looksAhead: Bool) -> (name: ArraySlice<UInt8>, status: stat?)? {
+            guard looksAhead else { return listing.next().map { ($0, nil) } }
+            if let entry = ahead.next() { return entry }
+            ahead = StatusBatch(from: &listing, in: folder)
+            return ahead.next()
+        }
     }
 
     /// The wheel's folder of binaries, which is not sent: in a task, the node's `client` is used.
@@ -93,7 +112,8 @@ final class SourceWalker {
         }
         current = WalkItem(
             path: source.destination, status: status, device: raw.st_dev, folder: folder,
-            name: name, follows: !isUntrusted, source: source, isIgnored: source.isIgnored)
+            name: name, follows: !isUntrusted, shared: SharedSource(source),
+            isIgnored: source.isIgnored)
     }
 
     /// Moves to the next entry; enters the current one if it is a folder and `descends` is set.
@@ -107,8 +127,8 @@ final class SourceWalker {
             }
         }
         while found == nil, !levels.isEmpty {
-            if let name = levels[levels.count - 1].listing.next() {
-                try visit(name)
+            if let (name, status) = levels[levels.count - 1].next(looksAhead: !isUntrusted) {
+                try visit(name, status: status)
             } else {
                 levels.removeLast()
             }
@@ -123,7 +143,7 @@ final class SourceWalker {
     }
 
     private func enter(_ item: WalkItem, isYielded: Bool) throws(FileTreeError) {
-        let room = Int(TreeLimits.entryCountMax) - levels.reduce(0) { $0 + $1.listing.count }
+        let room = Int(item.source.entryCountMax) - levels.reduce(0) { $0 + $1.listing.count }
         guard let folder = item.folder.openFolder(item.name, follows: item.follows),
             let listing = FolderListing(changes?.listing(of: item.path) ?? folder, countMax: room)
         else {
@@ -134,7 +154,7 @@ final class SourceWalker {
             return
         }
         guard listing.count <= room else {
-            throw .tooManyEntries(max: TreeLimits.entryCountMax, at: item.localPath)
+            throw .tooManyEntries(max: item.source.entryCountMax, at: item.localPath)
         }
         var rules = levels.last?.rules
         try rules?.enter(item.path.name[...])
@@ -148,7 +168,7 @@ final class SourceWalker {
     }
 
     /// Handles one name in the current folder: makes it the next entry, searches it or skips it.
-    private func visit(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
+    private func visit(_ name: ArraySlice<UInt8>, status: stat?) throws(FileTreeError) {
         let last = levels.count - 1
         var item = levels[last].item
         if item.source.omitsBytecode, name.elementsEqual(LocalOnlyFolder.bytecodeName) { return }
@@ -159,7 +179,7 @@ final class SourceWalker {
         item.folder = levels[last].folder
         item.name = FileName(name)
         item.follows = false
-        var raw = item.folder.rawStatus(of: item.name)
+        var raw = status ?? item.folder.rawStatus(of: item.name)
         if raw.map({ FileStatus($0).kind }) == .link, item.leadsElsewhere {
             item.follows = true
             raw = item.folder.rawStatus(of: item.name, follows: true)

@@ -27,7 +27,7 @@ final class TreeBuilder {
     init(outlet: BlobOutlet, pages: BlobOutlet? = nil, cache: UploadCache?) {
         (self.outlet, self.pages) = (outlet, pages ?? outlet)
         manifest = ManifestWriter(outlet: self.pages)
-        self.cache = cache.map { StampWriter(path: $0.path) }
+        self.cache = cache.map { StampWriter(path: $0.path, draft: $0.draft) }
     }
 
     /// Adds an entry and caches its `status`; its extents are cached only if `isReusable`.

@@ -29,7 +29,8 @@ package enum TreePacker {
             tree: try builder.finish(), skipped: walk.skipped, skippedCount: walk.skippedCount,
             vanished: packer.vanished, vanishedCount: packer.vanishedCount,
             unsteady: packer.unsteady,
-            looseLinks: packer.links?.looseLinks ?? [], reusedSizeBytes: packer.reusedSizeBytes)
+            looseLinks: packer.links?.looseLinks ?? [], reusedSizeBytes: packer.reusedSizeBytes,
+            hasPartialPack: packer.coverage?.hasGaps == true)
     }
 
     /// The totals that `pack` would reach, reading no file; throws on clashes and limits.
@@ -58,17 +59,19 @@ private final class EntryPacker {
     private(set) var vanishedCount = 0
     private(set) var unsteady = PathTally()
     private(set) var links: LinkAudit?
+    private(set) var coverage: PackCoverage?
 
     private let builder: TreeBuilder
     private let outlet: BlobOutlet
     private let splitter = FileSplitter()
     private let cache: StampReader?
-    private let presentBlobs: Set<BlobDigest>
+    private let presentBlobs: BlobSet
     private let uncachedPaths: Set<TreePath>
     private var latestPresent: BlobDigest?
     private var growth: FileGrowth?
     private let isUntrusted: Bool
     private let folderNanoseconds: Int64?
+    private let willRead: (UInt64) -> Void
     private var meter: ProgressMeter
 
     private static let vanishedCountMax = 20
@@ -80,9 +83,10 @@ private final class EntryPacker {
         cache =
             options.presentBlobs.isEmpty ? nil : options.cache.map { StampReader(path: $0.path) }
         presentBlobs = options.presentBlobs
+        coverage = options.auditsPacks ? PackCoverage() : nil
         uncachedPaths = options.uncachedPaths
         growth = options.growthSource.map(FileGrowth.init)
-        isUntrusted = options.isUntrusted
+        (isUntrusted, willRead) = (options.isUntrusted, options.willRead)
         folderNanoseconds = options.folderNanoseconds
         meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
     }
@@ -109,6 +113,7 @@ private final class EntryPacker {
             } else if let stamp, stamp.status == item.status {
                 try reuse(stamp, for: item, as: entry)
             } else {
+                willRead(item.status.sizeBytes)
                 try read(item, as: entry, after: stamp)
             }
         }
@@ -145,7 +150,10 @@ private final class EntryPacker {
 
     private func reuse(_ stamp: Stamp, for item: WalkItem, as entry: TreeEntry) throws {
         try builder.add(entry, status: item.status, isReusable: true, isIgnored: item.isIgnored)
-        for extent in stamp.extents { try builder.add(extent) }
+        for extent in stamp.extents {
+            try builder.add(extent)
+            coverage?.add(extent)
+        }
         reusedSizeBytes += item.status.sizeBytes
         try meter.add(bytes: Int(item.status.sizeBytes))
     }
@@ -179,16 +187,23 @@ private final class EntryPacker {
         let keptBytes = kept.reduce(0) { $0 + UInt64($1.length) }
         if keptBytes > 0 { lseek(file.number, off_t(keptBytes), SEEK_SET) }
         var pieces: [Piece] = []
+        var queued: [(blob: BlobOutlet.Queued, sizeBytes: Int)] = []
+        func settle() {
+            let (blob, sizeBytes) = queued.removeFirst()
+            pieces.append(.blob(blob.digest, sizeBytes: sizeBytes))
+        }
         let readBytes = try splitter.split(
             file, sizeBytes: sizeBytes - keptBytes, path: item.localPath
         ) {
             if sizeBytes <= TreeBuilder.packedSizeBytesMax {
                 pieces.append(.packed(Array($0)))
             } else {
-                pieces.append(.blob(try outlet.put($0), sizeBytes: $0.count))
+                queued.append((try outlet.queue($0), $0.count))
+                while queued.count > BlobOutlet.queuedCountMax { settle() }
             }
             try meter.add(bytes: $0.count)
         }
+        while !queued.isEmpty { settle() }
         guard
             try isUntrusted
                 || readBytes == sizeBytes

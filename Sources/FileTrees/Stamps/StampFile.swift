@@ -13,10 +13,12 @@ private enum StampFile {
 /// Reads stamps in order, up to any damage; a missing file counts as empty.
 final class StampReader {
     private var file: Descriptor?
+    private let fileSizeBytes: UInt64
     private var stamps: ArraySlice<Stamp> = []
 
     init(path: String) {
         file = Descriptor.workingDirectory.openFile(FileName(path), follows: true)
+        fileSizeBytes = file?.status?.sizeBytes ?? 0
         if file?.read(count: StampFile.header.count) != StampFile.header { file = nil }
     }
 
@@ -42,7 +44,8 @@ final class StampReader {
         var header = ByteReader(file.read(count: StampFile.frameHeaderSizeBytes) ?? [])
         let sizeBytes = try header.fixed64()
         let digest = try BlobDigest(from: &header)
-        guard sizeBytes <= StampFrame.sizeBytesMax, let content = file.read(count: Int(sizeBytes)),
+        guard sizeBytes <= min(StampFrame.sizeBytesMax, fileSizeBytes),
+            let content = file.read(count: Int(sizeBytes)),
             BlobDigest(hashing: content) == digest
         else { throw .malformed }
         return try StampFrame.stamps(in: content)
@@ -58,16 +61,22 @@ final class StampWriter {
     private var file: Descriptor?
     private var frame = StampFrame()
     private var failure: FileTreeError?
+    private let keepsDraft: Bool
 
-    init(path: String) {
-        self.path = path
-        temporary = FileName("\(path).\(String(UInt64.random(in: 0 ... .max), radix: 36)).tmp")
+    convenience init(path: String) { self.init(path: path, draft: nil) }
+
+    /// With `draft`, that is the temporary file, and it stays if there is no commit.
+    init(path: String, draft: String?) {
+        (self.path, keepsDraft) = (path, draft != nil)
+        temporary = FileName(
+            draft ?? "\(path).\(String(UInt64.random(in: 0 ... .max), radix: 36)).tmp")
         file = Descriptor.workingDirectory.createFile(temporary)
         if file?.write(StampFile.header[...]) != true { failure = .system("write", path) }
     }
 
     deinit {
-        if file != nil { unlink(temporary.text) }
+        guard file != nil else { return }
+        if keepsDraft { flush() } else { unlink(temporary.text) }
     }
 
     func append(_ stamp: Stamp) {

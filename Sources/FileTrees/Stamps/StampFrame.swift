@@ -11,13 +11,12 @@ struct Stamp: Hashable, Sendable {
     /// Whether the file was uploaded although Git ignores it; Git then has no copy of it.
     var isIgnored = false
 
-    /// Files with more extents (about 80 GiB) are read again by every upload.
-    static let extentCountMax = 65_536
+    /// The most extents of a file of any size that a tree may have.
+    static let extentCountMax =
+        TreeLimits.dataSizeBytesMax / UInt64(FileSplitter.pieceSizeBytesMin) + 1
 
-    /// Adds the file's next extent, unless the stamp already has `extentCountMax`.
-    mutating func add(_ extent: Extent) {
-        if extents.count < Self.extentCountMax { extents.append(extent) }
-    }
+    /// Adds the file's next extent.
+    mutating func add(_ extent: Extent) { extents.append(extent) }
 
     /// Whether the extents make up the whole file.
     var isComplete: Bool { extents.reduce(0) { $0 + UInt64($1.length) } == status.sizeBytes }
@@ -28,7 +27,8 @@ struct StampFrame {
     private var writer = ByteWriter()
     private var extents = ExtentEncoder()
 
-    static let sizeBytesMax = 4 << 20
+    /// Enough for a stamp with `Stamp.extentCountMax`.
+    static let sizeBytesMax: UInt64 = 1 << 30
     /// The mode bit that stores `isIgnored`; older clients see such a file as changed.
     private static let ignoredBit: UInt32 = 1 << 20
 
@@ -59,7 +59,7 @@ struct StampFrame {
                 changedNanoseconds: try reader.signed(), inode: try reader.varint())
             var stamp = Stamp(path: path, status: status, isIgnored: status.mode & ignoredBit != 0)
             stamp.status.mode &= ~ignoredBit
-            for _ in 0..<(try reader.varint(max: UInt64(Stamp.extentCountMax))) {
+            for _ in 0..<(try reader.varint(max: Stamp.extentCountMax)) {
                 stamp.extents.append(try extents.read(from: &reader))
             }
             stamps.append(stamp)

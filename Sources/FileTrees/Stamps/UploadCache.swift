@@ -7,13 +7,30 @@ package import Model
 /// or unwritable cache only costs time.
 package struct UploadCache: Sendable {
     let path: String
-
-    /// The most blobs that are reused; files in other blobs are read again.
-    private static let blobCountMax = 262_144
+    /// Where an upload writes the next cache, if an interrupted one is to leave its part behind.
+    private(set) var draft: String?
 
     /// Uses the cache file at `path`, whose folder must exist.
     package init(path: String) {
         self.path = path
+    }
+
+    /// This cache with the files that an interrupted upload has read; the next one can be resumed too.
+    package func resumed() -> UploadCache {
+        var cache = self
+        let draft = "\(path).draft"
+        cache.draft = draft
+        guard access(draft, F_OK) == 0 else { return cache }
+        defer { unlink(draft) }
+        let (new, old) = (StampReader(path: draft), StampReader(path: path))
+        let merged = StampWriter(path: path)
+        while let stamp = new.next() {
+            _ = old.stamp(of: stamp.path)
+            merged.append(stamp)
+        }
+        while let stamp = old.next() { merged.append(stamp) }
+        try? merged.commit()
+        return cache
     }
 
     /// Snapshots this cache as `other`, which later uploads and downloads do not affect.
@@ -25,21 +42,33 @@ package struct UploadCache: Sendable {
         unlink(temporary)
     }
 
-    /// The blobs that are worth reusing.
-    ///
-    /// A blob is left out if less than a quarter of it is still in use, so its files are repacked.
-    package func blobs() -> [BlobDigest] {
-        var unusedBytes: [BlobDigest: Int] = [:]
+    /// All blobs of `ReusableBlobs`.
+    package func blobs() -> [BlobDigest] { ReusableBlobs(in: self).next(atLeast: .max) }
+}
+
+/// Lists the blobs of an upload cache that are worth reusing, each once.
+///
+/// A blob is left out if less than a quarter of it is still in use, so its files are repacked.
+package final class ReusableBlobs {
+    private let reader: StampReader
+    private var unusedBytes: [UInt64: Int32] = [:]
+    private var latest: BlobDigest?
+
+    /// Starts at the cache's first file.
+    package init(in cache: UploadCache) { reader = StampReader(path: cache.path) }
+
+    /// The next blobs; fewer than `count` only at the end.
+    package func next(atLeast count: Int) -> [BlobDigest] {
         var blobs: [BlobDigest] = []
-        let reader = StampReader(path: path)
-        while let stamp = reader.next() {
-            for extent in stamp.extents
-            where extent.blob != blobs.last && unusedBytes.count < Self.blobCountMax {
-                let before = unusedBytes[extent.blob] ?? extent.blobSizeBytes
+        while blobs.count < count, let stamp = reader.next() {
+            for extent in stamp.extents where extent.blob != latest {
+                let before = unusedBytes[extent.blob.key].map(Int.init) ?? extent.blobSizeBytes
                 let bound = extent.blobSizeBytes * 3 / 4
                 guard before > bound else { continue }
-                unusedBytes[extent.blob] = before - extent.length
-                if before - extent.length <= bound { blobs.append(extent.blob) }
+                unusedBytes[extent.blob.key] = Int32(before - extent.length)
+                guard before - extent.length <= bound else { continue }
+                blobs.append(extent.blob)
+                latest = extent.blob
             }
         }
         return blobs

@@ -12,7 +12,9 @@ package enum TreeUnpacker {
         _ root: BlobDigest, from source: some BlobSource, into folder: String,
         options: UnpackOptions = UnpackOptions()
     ) throws {
-        var reader = TreeReader(try TreeManifest(root: root, from: source), source: source)
+        var reader =
+            try options.delta.map { TreeReader($0, source: source) }
+            ?? TreeReader(TreeManifest(root: root, from: source), source: source)
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         let writer = try FreshWriter(folder: folder, options: options)
         var isWritten = options.delta?.isWritten.makeIterator()

@@ -15,6 +15,8 @@ package enum NodeReply: Sendable {
     case treeHolders([BlobPeer])
     /// How many reachable nodes store each requested tree; 2 means two or more.
     case copyCounts([Int])
+    /// All reachable nodes that store each requested tree.
+    case allHolders([[NodeID]])
     /// The blob store usage of each member that answered.
     case stores([NodeID: StoreUse])
     /// A running task's files, which its node keeps for a while.
@@ -72,6 +74,8 @@ package struct StoreUse: Hashable, Sendable {
     package var budgetBytes: UInt64
     /// The free space on the store's disk.
     package var freeBytes: UInt64
+    /// The size of the largest new data set that fits; `nil` from a release before 0.6.0.
+    package var dataRoomBytes: UInt64?
 
     /// Describes a store.
     package init(usedBytes: UInt64, unfetchedBytes: UInt64, budgetBytes: UInt64, freeBytes: UInt64)

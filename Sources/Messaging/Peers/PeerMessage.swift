@@ -47,6 +47,8 @@ package enum PeerMessage {
     case drain(ArraySlice<UInt8>)
     /// A `LimitMessage`; only for peers with `FeatureLevel.release3`.
     case limits(ArraySlice<UInt8>)
+    /// A `DataMessage`; only for peers with `FeatureLevel.release6`.
+    case data(ArraySlice<UInt8>)
 
     /// A request to read another node's log.
     package struct LogQuery {
@@ -91,6 +93,7 @@ package enum PeerMessage {
         case clock = 45
         case drain = 57
         case limits = 78
+        case data = 79
     }
 
     /// The longest wait that a peer may ask for.
@@ -121,6 +124,7 @@ package enum PeerMessage {
         case .clock(let bytes): return PeerMessage.wrap(.clock, bytes)
         case .drain(let bytes): return PeerMessage.wrap(.drain, bytes)
         case .limits(let bytes): return PeerMessage.wrap(.limits, bytes)
+        case .data(let bytes): return PeerMessage.wrap(.data, bytes)
         case .logQuery(let query):
             writer.byte(Kind.logQuery.rawValue)
             writer.varint(query.read.value)
@@ -199,6 +203,7 @@ package enum PeerMessage {
         case .clock: self = .clock(reader.rest())
         case .drain: self = .drain(reader.rest())
         case .limits: self = .limits(reader.rest())
+        case .data: self = .data(reader.rest())
         case .logQuery:
             let read = LogReadID(try reader.varint())
             let container = try ContainerID(from: &reader)

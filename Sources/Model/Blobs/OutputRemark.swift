@@ -20,6 +20,8 @@ package struct OutputRemark: Hashable, Sendable {
         case homeFiles = "home_files"
         /// A project's task left new files in the home's dot folders, such as `.config`.
         case homeSettings = "home_settings"
+        /// The task created, changed or deleted files in a data set.
+        case dataChanges = "data_changes"
 
         /// The cause's stored one-letter code.
         var letter: Character {
@@ -33,6 +35,7 @@ package struct OutputRemark: Hashable, Sendable {
             case .processLimit: "p"
             case .homeFiles: "h"
             case .homeSettings: "c"
+            case .dataChanges: "t"
             }
         }
     }
@@ -64,6 +67,9 @@ package struct OutputRemark: Hashable, Sendable {
         case .homeFiles, .homeSettings:
             "new files in the home were discarded\(paths); to get such files, name their folder "
                 + "with --home-path"
+        case .dataChanges:
+            "changes to a data set were discarded\(paths); write results elsewhere, or store a new "
+                + "version with 'client data put'"
         case .noResult: "no new or changed file matches --download\(paths)"
         case .deletedInputs:
             "files that were sent were deleted\(paths); copying the results home removes them "

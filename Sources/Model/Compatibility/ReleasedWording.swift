@@ -11,6 +11,7 @@ extension OutcomeReason.Cause {
         case .outOfMemory(let detail): "out of memory: \(detail)"
         case .inputsMissing(let detail): "could not fetch the task's input files: \(detail)"
         case .imageMissing(let image, let detail): "the image \(image) can't be had: \(detail)"
+        case .volumeMissing(let detail): "left to other nodes: \(detail)"
         case .memberCanceled(let detail): "canceled while it waited: \(detail)"
         case .preempted(let task, let count, let note):
             "\(Self.preemption)\(task)\(count > 1 ? " (\(count) preemptions so far)" : "")\(note)"
@@ -30,7 +31,7 @@ extension OutcomeReason.Cause {
     private static func withDetail(_ text: String) -> Self? {
         let digest = String(text.split(separator: " ", maxSplits: 3).dropFirst(2).first ?? "")
         let image = { Self.imageMissing(digest: digest, $0) }
-        for make in [timedOut, outOfMemory, inputsMissing, memberCanceled, image] {
+        for make in [timedOut, outOfMemory, inputsMissing, volumeMissing, memberCanceled, image] {
             let start = make("").text
             if text.hasPrefix(start) { return make(String(text.dropFirst(start.count))) }
         }

@@ -149,6 +149,8 @@ package struct ContainerFailure: Error, Hashable, Sendable {
     package var code: Int32
     /// What was tried, on what, and why it failed, in words for a person.
     package var message: String
+    /// Whether the node lacks the folder of a volume, which another node may have.
+    package var isVolumeMissing = false
 
     /// Makes a failure.
     package init(code: Int32, message: String) {

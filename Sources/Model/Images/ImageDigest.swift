@@ -44,10 +44,13 @@ package struct ImageDigest: Hashable, Comparable, Sendable, LosslessStringConver
 
     /// Sixty-four lower-case hexadecimal digits.
     package var hex: String {
-        let digits = Array("0123456789abcdef".utf8)
-        return String(
-            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] },
-            as: UTF8.self)
+        String(unsafeUninitializedCapacity: 2 * bytes.count) { text in
+            for index in text.indices.prefix(2 * bytes.count) {
+                let digit = index.isMultiple(of: 2) ? bytes[index / 2] >> 4 : bytes[index / 2] & 15
+                text[index] = digit + (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
+            }
+            return 2 * bytes.count
+        }
     }
 
     /// `sha256:` and the hexadecimal digits.

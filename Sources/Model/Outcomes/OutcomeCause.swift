@@ -9,6 +9,8 @@ extension OutcomeReason {
         case inputsMissing(String)
         /// No node could supply the image with this short digest.
         case imageMissing(digest: String, String)
+        /// The node lacked the folder of a volume, and left the task to other nodes.
+        case volumeMissing(String)
         /// A member of an array was canceled alone, before it started.
         case memberCanceled(String)
         /// The program was preempted for another task or array; `count` includes this time.

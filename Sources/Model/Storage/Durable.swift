@@ -30,6 +30,8 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     case runningTime = 9
     /// The limits of submitters, by kind and name.
     case limits = 10
+    /// The versions of each data set, by name.
+    case data = 11
 
     /// Orders by number.
     package static func < (left: DurableSpace, right: DurableSpace) -> Bool {

@@ -67,6 +67,10 @@ package struct TaskSpec: Hashable, Sendable {
     package var software: TaskSoftware?
     /// Samples of the task's large trees, set by the submitting node; they only affect placement.
     package var sketches: [TreeSketch] = []
+    /// Nodes that had the task's largest trees at submission; they only affect placement.
+    package var dataHolders: [NodeID] = []
+    /// The data sets that the task sees; requires `files`.
+    package var data: [DataMount] = []
     /// The folders that each attempt passes on to the next; requires `files`.
     package var checkpoint: CheckpointSpec?
     /// The record's role in an array; `nil` if it is not part of one.
@@ -161,6 +165,8 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(129, \.cacheGeneration, .varint32),
         .optional(131, \.localCommit, .text(max: commitSizeBytesMax)),
         .flag(133, \.hasLocalChanges),
+        .list(134, \.data, of: .codable, max: DataMount.countMax),
+        .list(135, \.dataHolders, of: .codable, max: dataHoldersMax),
     ]
 
     /// The default patience.
@@ -174,6 +180,8 @@ package struct TaskSpec: Hashable, Sendable {
     package static let localPathsMax = 4
     /// How many `homePaths` a task may have.
     package static let homePathsMax = 256
+    /// How many `dataHolders` a task may have.
+    package static let dataHoldersMax = 4
     /// The length of a commit's name in a repository that uses SHA-256.
     package static let commitSizeBytesMax = 64
     /// The priorities that a task may have; the default is 0.

@@ -7,7 +7,13 @@ package struct FileName {
     package let text: [CChar]
 
     /// Takes bytes as they are.
-    package init(_ bytes: some Collection<UInt8>) {
+    package init(_ bytes: some Collection<UInt8>) { self.init(copying: bytes) }
+
+    /// Takes a name from a listing; a walk makes millions, and the generic initializer is slow.
+    package init(_ bytes: ArraySlice<UInt8>) { self.init(copying: bytes) }
+
+    @inline(__always)
+    private init(copying bytes: some Collection<UInt8>) {
         text = [CChar](unsafeUninitializedCapacity: bytes.count + 1) { text, count in
             UnsafeMutableRawBufferPointer(text).copyBytes(from: bytes)
             count = bytes.count + 1

@@ -46,6 +46,8 @@ package struct ClusterHealth: Hashable, Sendable {
             case resultsExpiring = "results_expiring"
             case resultsLost = "results_lost"
             case resultsOneCopy = "results_one_copy"
+            case dataLost = "data_lost"
+            case dataOneCopy = "data_one_copy"
             case addressLost = "address_lost"
             case portClosed = "port_closed"
             case rankPortsClosed = "rank_ports_closed"
@@ -66,7 +68,7 @@ package struct ClusterHealth: Hashable, Sendable {
                 case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
                     .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,
                     .duplicateKey, .mixedHostNetwork, .mixedOptions, .resultsAtRisk,
-                    .resultsExpiring, .resultsLost, .resultsOneCopy:
+                    .resultsExpiring, .resultsLost, .resultsOneCopy, .dataLost, .dataOneCopy:
                     false
                 }
             }

@@ -322,6 +322,7 @@ struct PlacementReport {
             needs.append("the input files")
         }
         if record.spec.software?.folders.isEmpty == false { needs.append("the software") }
+        needs += record.spec.data.map { "the data set \($0.name)" }
         guard record.state == .claimed, !needs.isEmpty else { return nil }
         guard let missing = missingImage(on: holder) ?? missingInputs else {
             return "is fetching or unpacking " + needs.joined(separator: " and ")

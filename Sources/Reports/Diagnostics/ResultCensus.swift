@@ -3,7 +3,7 @@ import Messaging
 package import Model
 package import Table
 
-/// Finds unfetched task results that are lost, or have only one copy in a multi-node cluster.
+/// Finds unfetched task results and data sets that are lost, or have only one copy in a multi-node cluster.
 package struct ResultCensus: Sendable {
     /// How many tasks a finding lists.
     private static let tasksMax = 10_000
@@ -12,10 +12,17 @@ package struct ResultCensus: Sendable {
     private let hasSeveralNodes: Bool
     private var lost: Set<TaskID> = []
     private var single: Set<TaskID> = []
+    /// The names of the sets whose current version each tree is.
+    private let sets: [BlobDigest: [String]]
+    private var lostSets: [String] = []
+    private var singleSets: [String] = []
 
     /// Starts by counting each reachable kept folder as a copy; `owners` maps trees to tasks.
-    package init(_ table: TaskTable, _ owners: [BlobDigest: [TaskID]], _ membership: Membership) {
-        self.owners = owners
+    package init(
+        _ table: TaskTable, _ owners: [BlobDigest: [TaskID]], sets: [BlobDigest: [String]],
+        _ membership: Membership
+    ) {
+        (self.owners, self.sets) = (owners, sets)
         hasSeveralNodes = membership.members.count { ![.left, .evicted].contains($0.state) } > 1
         for task in table.awaitedTasks {
             for (node, _) in table.keepers(ofResultsOf: task) {
@@ -25,14 +32,16 @@ package struct ResultCensus: Sendable {
     }
 
     /// The trees whose copies must be counted.
-    package var trees: [BlobDigest] { owners.keys.sorted() }
+    package var trees: [BlobDigest] { Set(owners.keys).union(sets.keys).sorted() }
 
     /// Records how many reachable nodes store a tree.
     package mutating func add(_ tree: BlobDigest, copies: Int) {
         add(owners[tree] ?? [], copies: copies)
+        if copies == 0 { lostSets += sets[tree] ?? [] }
+        if copies == 1, hasSeveralNodes { singleSets += sets[tree] ?? [] }
     }
 
-    /// The findings for lost and single-copy results.
+    /// The findings for lost and single-copy results and sets.
     package var findings: [ClusterHealth.Finding] {
         let lostFinding = finding(
             .resultsLost, lost, "are damaged, or on no reachable node",
@@ -41,7 +50,25 @@ package struct ResultCensus: Sendable {
         let singleFinding = finding(
             .resultsOneCopy, single.subtracting(lost), "have only one copy",
             remedy: "fetch them with 'client cp' before a disk fails")
-        return [lostFinding, singleFinding].compactMap { $0 }
+        return [
+            lostFinding, singleFinding,
+            finding(
+                .dataLost, sets: lostSets, "on no reachable node",
+                remedy: "start the nodes that are down, or store them again with 'client data put'"),
+            finding(
+                .dataOneCopy, sets: singleSets, "with only one copy",
+                remedy: "a second node copies them when it has room; see 'client data list'"),
+        ].compactMap { $0 }
+    }
+
+    private func finding(
+        _ code: ClusterHealth.Finding.Code, sets: [String], _ predicate: String, remedy: String
+    ) -> ClusterHealth.Finding? {
+        guard !sets.isEmpty else { return nil }
+        let names = NameList(sets.sorted(), shownMax: 3)
+        return ClusterHealth.Finding(
+            code: code, message: "\(counted(sets.count, "data set")) \(predicate): \(names)",
+            remedy: remedy, nodes: [])
     }
 
     private mutating func add(_ tasks: [TaskID], copies: Int) {

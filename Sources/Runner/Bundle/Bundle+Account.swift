@@ -48,10 +48,12 @@ extension BundleWriter {
     {
         let host = RootTree("/", as: account)
         guard let closed = sources.first(where: { host.entry($0) == nil }) else { return }
-        throw failure(
+        var missing = failure(
             account,
             "the volume \(closed) does not exist on this node, or is closed to that user; check "
                 + "the path and its permissions")
+        missing.isVolumeMissing = true
+        throw missing
     }
 
     private func failure(_ account: UnixAccount, _ cause: String) -> ContainerFailure {

@@ -1,3 +1,4 @@
+import Glibc
 import Model
 
 /// Validates a spec before anything is created.
@@ -171,7 +172,7 @@ extension BundleWriter {
                 "volume \(volume.source):\(volume.target): both paths must be absolute")
         }
         guard let real = HostPaths(account: account).realPath(volume.source) else {
-            throw RunnerError("volume \(volume.source): does not exist on this node")
+            throw RunnerError("volume \(volume.source): does not exist on this node", code: ENOENT)
         }
         guard allows(real, as: account) else {
             throw RunnerError(

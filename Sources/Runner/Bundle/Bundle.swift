@@ -29,10 +29,16 @@ struct BundleWriter {
     func plan(
         _ spec: TaskSpec, skeleton: String?, devices: DeviceEdits = DeviceEdits()
     ) throws(ContainerFailure) -> ContainerPlan {
-        do throws(RunnerError) {
-            let sources = try spec.volumes.map { (volume) throws(RunnerError) in
-                try source(of: volume, as: spec.account)
+        let sources = try spec.volumes.map { (volume) throws(ContainerFailure) in
+            do throws(RunnerError) {
+                return try source(of: volume, as: spec.account)
+            } catch {
+                var failure = ContainerFailure(code: 125, message: "\(error)")
+                failure.isVolumeMissing = error.code == ENOENT
+                throw failure
             }
+        }
+        do throws(RunnerError) {
             let lower = if let skeleton { skeleton } else { try lower(of: spec) }
             return try ContainerPlan(
                 spec, lower: lower,

@@ -121,7 +121,7 @@ struct CheckpointFolder: Sendable {
         }
         var options = options
         (options.selection, options.cache) = (scope.selection, cache)
-        options.presentBlobs = Set(try cache.blobs().filter(writer.contains))
+        options.presentBlobs = BlobSet(try cache.blobs().filter(writer.contains))
         return try work.view { top, changes in
             let survey = try FolderSurvey(of: whole, in: top)
             if survey.finding == .notFolder { throw CheckpointFailure(.notFolder) }

@@ -140,7 +140,7 @@ struct LiveSyncPacker: Sendable {
         let omitted = open.union(namedPaths + [CheckpointMarks.folder])
         var options = options
         options.cache = cache
-        options.presentBlobs = Set(try cache.blobs().filter(writer.contains))
+        options.presentBlobs = BlobSet(try cache.blobs().filter(writer.contains))
         options.filter = { path, _ in omitted.contains(path) ? .skip : .include }
         return try folder.work.view { top, changes in
             options.selection = changes

@@ -52,8 +52,7 @@ struct ContainerPlan {
         }
         if let work { try home.mount(for: spec, work: work, in: &tree) }
         self.spec = home.relocating(spec)
-        let installed = staged == nil ? nil : spec.software
-        if let installed, let work {
+        if staged != nil, let installed = spec.software, let work {
             try software.addLinks(of: installed, to: &tree, work: work.target)
         }
         if let cache = staged?.cache { home.mountCache(cache, for: spec, in: &tree) }
@@ -72,9 +71,9 @@ struct ContainerPlan {
                 "the \(above.source == nil ? "tmpfs" : "volume") at \(Files.path(above.target)) "
                     + "would hide the task's files in \(TaskFiles.directory); mount it elsewhere")
         }
-        if let installed, let staged {
+        if let staged {
             try software.addFolders(
-                of: installed, layers: staged.software, to: &tree, volumes: volumeSources,
+                of: spec, layers: staged.software, to: &tree, volumes: volumeSources,
                 home: home)
         }
         self.tree = tree
@@ -132,7 +131,7 @@ struct ContainerPlan {
 
 /// What the node has prepared for a task besides its `/work`.
 struct StagedFiles {
-    /// The layers of each installed folder, topmost first.
+    /// The layers of each of `TaskSpec.mountedFolders`, topmost first.
     var software: [[String]] = []
     /// Whether this node can mount a writable layer over those.
     var canStack = false

@@ -1,13 +1,14 @@
 import Glibc
 import Model
 
-/// Where a task's installed folders and their links are in its container.
+/// Where a task's installed folders, their links and its data sets are in its container.
 struct SoftwareMounts {
     /// Layers that the launcher stacks, and the runtime mounts.
     struct Stack {
         let target: [String]
         /// The layers, topmost first.
         let layers: [String]
+        var isDataSet = false
     }
 
     /// A symlink or mount point to create before the container.
@@ -69,7 +70,8 @@ struct SoftwareMounts {
 
     /// Adds the folders, after all other mounts; `layers` has each folder's layers.
     mutating func addFolders(
-        of software: TaskSoftware, layers: [[String]], to tree: inout RootTree, volumes: [String],
+        of spec: TaskSpec, layers: [[String]], to tree: inout RootTree,
+        volumes: [String],
         home: TaskHome
     ) throws(RunnerError) {
         for link in inRoot {
@@ -81,7 +83,7 @@ struct SoftwareMounts {
                     + "would hide the link at \(Files.path(link.path)) that the environment "
                     + "needs; mount it elsewhere")
         }
-        for (folder, layers) in zip(software.folders, layers) {
+        for (folder, layers) in zip(spec.mountedFolders, layers) {
             guard let target = tree.resolve(folder.path), Self.isAllowed(target) else {
                 throw RunnerError("cannot mount a folder at \(folder.path)")
             }
@@ -105,7 +107,8 @@ struct SoftwareMounts {
             }
             let view = try Overlay(layers: layers)
             views.append(view)
-            folders.append(Stack(target: target, layers: layers))
+            let isDataSet = spec.data.contains { $0.path == folder.path }
+            folders.append(Stack(target: target, layers: layers, isDataSet: isDataSet))
             tree.mount(view.path, at: folder.path, isReadOnly: !isWritable)
         }
     }
@@ -184,6 +187,7 @@ struct SoftwareMounts {
             let layer = "\(paths.softwareLayers)/\(index)"
             for name in ["upper", "work"] { try Files.makeDirectory("\(layer)/\(name)") }
             try Files.write(text: Files.path(folder.target), to: "\(layer)/place")
+            if folder.isDataSet { try DataChanges.record(folder.layers, in: layer) }
             // An overlay shows the upper folder's owner, mode and time.
             guard let top = Files.status(folder.layers[0]) else { continue }
             _ = chown("\(layer)/upper", top.st_uid, top.st_gid)

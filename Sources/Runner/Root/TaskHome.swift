@@ -48,7 +48,7 @@ struct TaskHome {
         try mountFolder(for: spec, work: work, in: &tree)
         guard let path = spec.localPaths.first, let place = tree.resolve(path),
             Self.isFree(place, for: spec, in: tree, allowsTmpfs: true),
-            spec.software?.folders.contains(where: { Self.path(path, liesIn: $0.path) }) != true
+            !spec.mountedFolders.contains(where: { Self.path(path, liesIn: $0.path) })
         else { return }
         guard Self.isEmpty(place, in: tree) else {
             return notes.append(
@@ -59,11 +59,25 @@ struct TaskHome {
         project = place
     }
 
-    /// Mounts the lasting cache at `~/.cache`, unless the task has something of its own there.
+    /// Whether the task is to have its project's lasting `~/.cache`.
+    func hasHomeCache(_ spec: TaskSpec) -> Bool {
+        variable != nil && spec.cacheGeneration != nil && !spec.localPaths.isEmpty
+    }
+
+    /// Where a task without that wants a lasting cache; Python's workers share values there.
+    static func otherCachePath(of spec: TaskSpec) -> String? {
+        let prefix = "MAGPIE_NODE_CACHE="
+        return spec.environment.last { $0.hasPrefix("\(prefix)/") }
+            .map { String($0.dropFirst(prefix.count)) }
+    }
+
+    /// Mounts the lasting cache, unless the task has something of its own there.
     mutating func mountCache(_ source: String, for spec: TaskSpec, in tree: inout RootTree) {
-        guard let variable, let target = tree.resolve("\(variable)/.cache"),
+        let path =
+            hasHomeCache(spec) ? variable.map { "\($0)/.cache" } : Self.otherCachePath(of: spec)
+        guard let target = path.flatMap(tree.resolve),
             Self.isFree(target, for: spec, in: tree), !tree.hasLink(below: target),
-            !(spec.software?.folders ?? []).contains(where: {
+            !spec.mountedFolders.contains(where: {
                 tree.resolve($0.path).map(target.starts(with:)) == true
             })
         else { return }

@@ -44,12 +44,15 @@ final class HomeCaches: Sendable {
     /// - Returns: `nil` for a task that gets none. With `--disk`, the cache stays in the limited layer.
     func acquire(for plan: ContainerPlan, _ paths: ContainerPaths) throws(RunnerError) -> String? {
         let (spec, user) = (plan.spec, plan.account.user)
-        guard let generation = spec.cacheGeneration, let submitter = spec.submitter,
-            let project = spec.localPaths.first, plan.home.variable != nil, budgetBytes > 0,
+        let project = plan.home.hasHomeCache(spec) ? spec.localPaths.first : nil
+        let generation = project == nil ? 0 : spec.cacheGeneration ?? 0
+        guard project != nil || TaskHome.otherCachePath(of: spec) != nil,
+            let submitter = spec.submitter, budgetBytes > 0,
             !spec.options.hasUserNamespace, !spec.options.isRootReadOnly,
             spec.options.diskBytes == nil
         else { return nil }
-        let key = BlobDigest(hashing: Array("\(submitter)\0\(project)\0\(user.user)".utf8)).hex
+        let name = "\(submitter)\0\(project ?? "")\0\(user.user)"
+        let key = BlobDigest(hashing: Array(name.utf8)).hex
         return try sizes.withLock { (_) throws(RunnerError) in
             try Files.makeDirectory(directory)
             let newest = max(generation, generations[key] ?? 0)

@@ -45,29 +45,39 @@ struct InputLayers {
         }
     }
 
-    /// The layers of an installed folder.
-    func software(_ tree: BlobDigest) throws -> [String] { try layers(of: tree, isWritable: false) }
+    /// The layers of an installed folder or a data set.
+    func software(_ tree: BlobDigest, isDataSet: Bool = false) throws -> [String] {
+        try layers(of: tree, isWritable: false, isDataSet: isDataSet)
+    }
 
     /// Finds or unpacks a tree's layers, as a delta if a similar tree is already unpacked.
-    private func layers(of tree: BlobDigest, isWritable: Bool) throws -> [String] {
+    private func layers(of tree: BlobDigest, isWritable: Bool, isDataSet: Bool = false) throws
+        -> [String]
+    {
         try layers(named: "\(isWritable ? "inputs" : "software") \(tree)") { draft, record in
             let reader = try blobs.reader(of: tree)
             let manifest = try TreeManifest(root: tree, from: reader)
             var options = options
+            record.isDataSet = isDataSet ? true : nil
             if canStack {
-                let listing = try TreeListing(
-                    of: manifest, from: reader, writingTo: "\(draft)/listing")
-                if isWritable, listing.hasLongPath { throw NeedsCopy() }
-                record.sample = listing.sample
+                let sample = try TreeSample(of: manifest, from: reader)
+                if isWritable, sample.hasLongPath { throw NeedsCopy() }
+                record.sample = sample.weights
                 for base in try trees.bases(for: record, user: folder) where record.base == nil {
-                    let delta = TreeDelta(from: "\(base.folder)/listing", to: "\(draft)/listing")
-                    if delta.isWorthwhile { (record.base, options.delta) = (base.key, delta) }
+                    guard let old = SavedManifest(in: base.folder, pageCache: reader.pageCache),
+                        let delta = try? TreeDelta(from: old, to: manifest, in: reader),
+                        delta.isWorthwhile
+                    else { continue }
+                    (record.base, options.delta) = (base.key, delta)
                 }
             }
             try run { admit in
                 try admit(options.delta?.size ?? TreeProgress(manifest.tree))
                 try TreeUnpacker.unpack(
                     tree, from: ReadAhead(reader), into: "\(draft)/root", options: options)
+                if canStack, options.delta.map({ UnpackedTrees.canBeBase($0.size) }) ?? true {
+                    try SavedManifest.save(manifest, from: reader, in: draft)
+                }
             }
         }.map { "\($0)/root" }
     }
@@ -99,7 +109,7 @@ struct InputLayers {
             for tree in imports.flatMap(\.trees) {
                 let reader = try blobs.reader(of: tree)
                 let manifest = try TreeManifest(root: tree, from: reader)
-                if try TreeListing(of: manifest, from: reader, writingTo: nil).hasLongPath {
+                if try TreeSample(of: manifest, from: reader).hasLongPath {
                     throw NeedsCopy()
                 }
             }

@@ -41,6 +41,9 @@ struct OutputRemarks {
         if let files = strayFiles(isHere: isHere).text {
             remarks.append(OutputRemark(.strayFiles, detail: files))
         }
+        if let files = DataChanges.files(in: layers.filter(DataChanges.isDataSet)).text {
+            remarks.append(OutputRemark(.dataChanges, detail: files))
+        }
         let home = homeFiles()
         if let files = home.plain.text { remarks.append(OutputRemark(.homeFiles, detail: files)) }
         if let files = home.settings.text {
@@ -67,15 +70,18 @@ struct OutputRemarks {
                 [home] in Self.systemFolders.contains($0) || "/\($0)" == home
             }
         }
-        for layer in Files.names(in: paths.softwareLayers).sorted().map({
-            "\(paths.softwareLayers)/\($0)"
-        }) {
+        for layer in layers where !DataChanges.isDataSet(layer) {
             addFiles(in: "\(layer)/upper", shownAt: Files.text("\(layer)/place") ?? "", to: &files)
             {
                 $0.hasSuffix(".lock") || $0.hasSuffix(".pid")
             }
         }
         return files
+    }
+
+    /// The container's upper layers over installed folders and data sets.
+    private var layers: [String] {
+        Files.names(in: paths.softwareLayers).sorted().map { "\(paths.softwareLayers)/\($0)" }
     }
 
     /// The path of the submitter's home, if the task has that.

@@ -1,3 +1,4 @@
+import FileTrees
 import Foundation
 import Glibc
 import Model
@@ -5,7 +6,8 @@ import Model
 /// Caches the trees that tasks have mounted, so that each is unpacked once.
 ///
 /// A tree is built in the trash and renamed into place, so a killed daemon leaves no partial tree.
-/// Nothing is synced; instead each boot of the machine has its own folder. Each task's folder
+/// It is not synced first; instead each boot of the machine has its own folder, and takes over only
+/// the `SyncedTrees` of earlier ones. Each task's folder
 /// records the trees that it uses, so that record survives a daemon restart.
 final class UnpackedTrees: DiskCache, @unchecked Sendable {
     /// One unpacked tree's metadata.
@@ -16,8 +18,10 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         var sizeBytes: UInt64 = 0
         /// Who owns the files, as `UID:GID`.
         var owner: String
-        /// `TreeListing.sample`; empty if the tree cannot be the base of a delta.
+        /// `TreeSample.weights`; empty if the tree cannot be the base of a delta.
         var sample: [UInt64: UInt64] = [:]
+        /// Set for a data set, which does not count against the default budget.
+        var isDataSet: Bool?
     }
 
     /// How many trees are kept.
@@ -43,6 +47,8 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     private var unpacking: Set<String> = []
     private var counts: UnpackedUsage
     private var isYielding = false
+    private let isBudgetStrict: Bool
+    private let synced = SyncedTrees()
 
     /// The directory of unpacked trees in a data directory.
     static func directory(in dataDirectory: String) -> String { "\(dataDirectory)/unpacked" }
@@ -54,11 +60,13 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         self.dataDirectory = dataDirectory
         directory = "\(top)/\(Files.bootID)"
         trash = "\(directory)/trash"
+        isBudgetStrict = budgetBytes != nil
         counts = UnpackedUsage(
             budgetBytes: budgetBytes ?? BlobSpace.usualBudgetBytes(in: dataDirectory))
         var stale = Files.names(in: top).map { "\(top)/\($0)" }.filter { [directory] in
             $0 != directory
         }
+        for earlier in stale { SyncedTrees.move(from: earlier, to: directory) }
         stale += Files.names(in: trash).map { [trash] in "\(trash)/\($0)" }
         for key in Files.names(in: directory) where key != "trash" {
             let path = "\(directory)/\(key)/record"
@@ -72,6 +80,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
             trees[key] = (record, Date(timeIntervalSince1970: Double(written.milliseconds) / 1e3))
         }
         queue.async { [stale] in stale.forEach(Files.remove) }
+        for key in trees.keys { syncSoon(key) }
     }
 
     // MARK: Using trees
@@ -119,12 +128,14 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         try Files.write(Array(try JSONEncoder().encode(record)), to: "\(draft)/record")
         return try condition.withLock {
             // Remove any old copy, which lost a layer or was damaged by hand.
+            synced.remove("\(directory)/\(key)")
             Files.remove("\(directory)/\(key)")
             guard rename(draft, "\(directory)/\(key)") == 0 else {
                 throw Files.failure("keep", draft)
             }
             trees[key] = (record, .now)
             counts.missCount += 1
+            syncSoon(key)
             return use(key) ?? []
         }
     }
@@ -148,6 +159,11 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
         if let top = keys.first { try user.recordUse(of: top) }
         return keys.map { ($0, "\(directory)/\($0)") }
+    }
+
+    /// Whether a delta may take enough disk space to become the base of another.
+    static func canBeBase(_ delta: TreeProgress) -> Bool {
+        delta.sizeBytes + delta.entryCount * 4_096 >= lastingLayerSizeBytesMin
     }
 
     /// A name for a new folder on the trees' file system, which the caller removes.
@@ -178,6 +194,16 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
             utimes("\(directory)/\(key)/record", nil)
             return "\(directory)/\(key)"
         }
+    }
+
+    /// Lets a large tree, or a layer over one, outlive a reboot.
+    private func syncSoon(_ key: String) {
+        let keys = stack(of: key) ?? []
+        let sizeBytes = keys.reduce(0) { $0 + (trees[$1]?.record.sizeBytes ?? 0) }
+        guard let record = trees[key]?.record, sizeBytes >= SyncedTrees.sizeBytesMin,
+            record.isDataSet == true || record.sizeBytes >= Self.lastingLayerSizeBytesMin
+        else { return }
+        synced.add(keys.map { "\(directory)/\($0)" })
     }
 
     // MARK: Removing trees
@@ -217,24 +243,40 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         homeCaches.tidy()
         evict { isDiskShort }
         evictTrees {
-            let usage = self.usage
-            return usage.count > 0
-                && (usage.sizeBytes > usage.budgetBytes || usage.count > Self.countMax)
+            condition.withLock { trees.count > Self.countMax }
+        }
+        deleting.withLock {
+            while budgetedBytes > usage.budgetBytes,
+                evictOne(usedBefore: .distantFuture, among: isBudgeted)
+            {}
         }
         deleting.withLock {
             while evictOne(usedBefore: Date(timeIntervalSinceNow: -Self.idleTimeMax)) {}
         }
     }
 
+    private func isBudgeted(_ record: Record) -> Bool { isBudgetStrict || record.isDataSet != true }
+
+    private var budgetedBytes: UInt64 {
+        condition.withLock {
+            trees.values.map(\.record).filter(isBudgeted).reduce(0) { $0 + $1.sizeBytes }
+        }
+    }
+
     /// Whether to evict trees, which starts well before a task would be stopped.
     private var isDiskShort: Bool { DiskSpace(of: dataDirectory)?.isShort(margin: 2) == true }
 
-    private func evictOne(usedBefore limit: Date) -> Bool {
+    private func evictOne(
+        usedBefore limit: Date, among isIncluded: (Record) -> Bool = { _ in true }
+    )
+        -> Bool
+    {
         let path: String? = condition.withLock {
-            guard let key = oldestUnused(usedBefore: limit) else { return nil }
+            guard let key = oldestUnused(usedBefore: limit, among: isIncluded) else { return nil }
             // Unlink the record first, so the tree is invalid even if renaming fails (full disk).
             let (path, away) = ("\(directory)/\(key)", scratchPath)
             unlink("\(path)/record")
+            synced.remove(path)
             trees[key] = nil
             counts.evictionCount += 1
             if rename(path, away) != 0 { Files.remove(path) }
@@ -244,8 +286,10 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         return path != nil
     }
 
-    private func oldestUnused(usedBefore limit: Date) -> String? {
-        let old = trees.filter { $0.value.usedAt < limit }
+    private func oldestUnused(
+        usedBefore limit: Date, among isIncluded: (Record) -> Bool = { _ in true }
+    ) -> String? {
+        let old = trees.filter { $0.value.usedAt < limit && isIncluded($0.value.record) }
         guard !old.isEmpty else { return nil }
         let needed = WorkFolders.treesInUse(in: dataDirectory)
             .union(trees.values.compactMap(\.record.base))

@@ -80,17 +80,21 @@ final class WorkInputs: Sendable {
             let shared = InputLayers(
                 trees, blobs, for: folder, options: options, canStack: tryOverlay()
             ) { [self, options] in try write(quotaBytes: nil, options, $0) }
-            let software = try (plan.spec.software?.folders ?? []).map {
-                try shared.software($0.tree.digest)
-            }
+            let software =
+                try (plan.spec.software?.folders ?? []).map { try shared.software($0.tree.digest) }
+                + plan.spec.dataTrees.map { try shared.software($0.digest, isDataSet: true) }
             var notice: String?
+            var top = folder.root
             let rootless = isRootless ? RootlessInputs(for: plan.spec) : nil
             if !isRootless || rootless != nil, let work = try shared.work(files) {
                 try folder.lay(over: work.layers)
                 try rootless?.copyFolders(into: folder, of: plan.spec)
-                notice = work.notice
+                (notice, top) = (work.notice, work.layers[0])
             } else {
                 notice = try copy(files, into: folder, options: options, quotaBytes: quotaBytes)
+            }
+            if let hidden = DataChanges.notice(hiding: top, by: plan.spec) {
+                notice = notice.map { "\($0); \(hidden)" } ?? hidden
             }
             if let spec = plan.spec.checkpoint, let tree = spec.start?.tree.digest {
                 let scope = try CheckpointScope(spec)

@@ -132,7 +132,7 @@ final class WorkOutputs: Sendable {
             let cache = UploadCache(path: "\(folder.directory)/followed-\(number)")
             var options = PackOptions()
             (options.cache, options.growthSource) = (cache, blobs.treeSource)
-            options.presentBlobs = Set(try cache.blobs().filter(writer.contains))
+            options.presentBlobs = BlobSet(try cache.blobs().filter(writer.contains))
             options.narrow(to: path, matching: try folder.patterns(of: files))
             let tree = try folder.pack(
                 nil, into: writer, sizeBytesMax: sizeBytesMax, ticket: ticket, options: options)

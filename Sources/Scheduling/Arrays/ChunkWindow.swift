@@ -21,6 +21,7 @@ struct ChunkWindow: Sendable {
     private static let deferredCountHigh = 128
     /// Above `deferredCountHigh`, offers pause once per this many deferred chunks.
     private static let pauseEvery = 64
+    private static let backlogTimeMax: Duration = .seconds(10)
     private static let pause: Duration = .milliseconds(250)
 
     /// The chunks currently offered to the stealer.
@@ -92,7 +93,7 @@ struct ChunkWindow: Sendable {
         promptCount = 0
         if let (time, hadOffers) = lastRefill {
             let sum = backlogTime + (hadOffers ? now - time : time - now)
-            backlogTime = min(max(sum, .zero), StealPolicy.dataDelayLimit)
+            backlogTime = min(max(sum, .zero), Self.backlogTimeMax)
         }
         lastRefill = (now, !offered.isEmpty)
         return offers

@@ -2,39 +2,7 @@ package import Messaging
 package import Model
 
 /// A message that replicates limits between nodes with `FeatureLevel.release3`.
-enum LimitMessage: Hashable, Sendable {
-    /// The sender's table has this fingerprint.
-    case offer(fingerprint: UInt64)
-    /// Rows of the sender's table; with `wantsYours`, the receiver replies with all its rows.
-    case rows([LimitTable.Row], wantsYours: Bool)
-}
-
-extension LimitMessage: WireCodable {
-    func encode(into writer: inout ByteWriter) {
-        switch self {
-        case .offer(let fingerprint):
-            writer.byte(1)
-            writer.fixed64(fingerprint)
-        case .rows(let rows, let wantsYours):
-            writer.byte(2)
-            writer.bool(wantsYours)
-            writer.list(rows) { $1.encode(into: &$0) }
-        }
-    }
-
-    init(from reader: inout ByteReader) throws(CodecError) {
-        switch try reader.byte() {
-        case 1: self = .offer(fingerprint: try reader.fixed64())
-        case 2:
-            let wantsYours = try reader.bool()
-            let rows = try reader.list(max: RegisterGossip.rowsMax) { (reader) throws(CodecError) in
-                try LimitTable.Row(from: &reader)
-            }
-            self = .rows(rows, wantsYours: wantsYours)
-        default: throw .malformed
-        }
-    }
-}
+typealias LimitMessage = RegisterMessage<LimitTable.Row>
 
 /// One node's copy of the limits, replicated and stored like image names.
 package struct LimitReplica: Sendable {

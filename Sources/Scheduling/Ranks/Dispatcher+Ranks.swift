@@ -30,7 +30,8 @@ extension Dispatcher {
         for offer in scheduler.rankPlan.offers where !offer.leads {
             guard let spec = table.record(offer.task)?.resumingSpec else { continue }
             yieldToData(
-                of: spec, [offer.rank], since: offer.since, table, membership, content, at: now)
+                of: spec, [offer.rank], for: offer.rank, since: offer.since, table, membership,
+                content, at: now)
         }
     }
 

@@ -24,7 +24,7 @@ package struct TaskRanks: Sendable {
     private(set) var nextDeadline: Instant?
 
     init(_ configuration: some SchedulingSettings) {
-        dataDelayMax = configuration.policy.dataDelayMax
+        dataDelayMax = configuration.policy.blindDataDelayMax
         mutation = configuration.mutation
     }
 

@@ -152,6 +152,9 @@ extension Dispatcher {
     private func validate(
         _ spec: TaskSpec, as task: TaskID, ack: AckLevel, _ context: AdmissionContext
     ) throws(Refusal) -> Submission {
+        var spec = try context.content.data.catalog.resolving(
+            spec, known: context.table.record(task)?.spec, at: context.moment.wall)
+        spec.dataHolders = dataHolders(of: spec, context)
         let submission = try Submission(
             spec, as: task, ack: ack, context.table, context.content.images.catalog,
             context.membership.members, context.features)
@@ -161,5 +164,15 @@ extension Dispatcher {
             throw refusal
         }
         return submission
+    }
+
+    /// Where the largest tree of a new task probably is, if other nodes may wait long for that.
+    private func dataHolders(of spec: TaskSpec, _ context: AdmissionContext) -> [NodeID] {
+        guard context.features.isOpen(.release6),
+            let tree = (spec.uploads + spec.dataTrees).max(by: { $0.sizeBytes < $1.sizeBytes }),
+            dataWaits.isLarge(tree)
+        else { return [] }
+        let holders = context.content.likelyHolders(of: tree.digest, from: context.table.node)
+        return Array(Set(holders).sorted().prefix(TaskSpec.dataHoldersMax))
     }
 }

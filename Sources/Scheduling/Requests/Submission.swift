@@ -34,13 +34,14 @@ struct Submission: Sendable {
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
         // A resubmission must match the stored spec, and older nodes add no sketches to it.
         resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
+        if let known { resolved.dataHolders = known.dataHolders }
         if let first = known?.schedule {
             resolved.schedule?.start = first.start
             resolved.schedule?.repeatsAfter = first.repeatsAfter
         }
         try resolved.resolveRanks()
         try resolved.checkCheckpoints()
-        if resolved.checkpoint != nil, resolved.files == nil {
+        if resolved.checkpoint != nil || !resolved.data.isEmpty, resolved.files == nil {
             resolved.files = TaskFiles(inputs: nil)
         }
         if known == nil { try resolved.checkPlace(as: task, in: table) }

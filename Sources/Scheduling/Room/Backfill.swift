@@ -67,7 +67,7 @@ struct Backfill {
             let parents = try? ParentOutputs(for: record.spec, table, mutation: nil)
         else { return false }
         let needed =
-            record.spec.submittedTrees + parents.imports.flatMap(\.trees)
+            record.spec.namedTrees + parents.imports.flatMap(\.trees)
             + record.checkpoints.prefix(1).map(\.tree.digest)
         return needed.allSatisfy { content.trees.stored[$0] != nil }
     }

@@ -5,7 +5,8 @@ import Model
 ///
 /// The delay is the estimated fetch time, up to a bound, so waiting in vain at most doubles the
 /// cost. It counts from when the task became claimable, so a backlog gets no delay, and a long
-/// array spreads to all nodes.
+/// array spreads to all nodes. Beyond a few seconds it lasts only as long as `DataWaits` expects a
+/// node with the data to take the task.
 ///
 /// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010).
 struct DataDelay {
@@ -14,20 +15,29 @@ struct DataDelay {
 
     /// An estimate of what the node would have to fetch, without small trees and images.
     private let missingBytes: Double
+    /// The tree of which most is missing, and how long that would take to fetch.
+    private(set) var largest: (tree: FileTree, fetchTime: Duration)?
 
     /// Adds up the missing data; `imageBytes` is the image's size if the node lacks it.
     init(for spec: TaskSpec, parentOutputs: [FileTree], trees: TreeRetention, imageBytes: UInt64) {
         var bytes = imageBytes < TreeSketch.sizeBytesMin ? 0 : Double(imageBytes)
-        for tree in spec.uploads + parentOutputs
+        for tree in spec.uploads + spec.dataTrees + parentOutputs
         where tree.sizeBytes >= TreeSketch.sizeBytesMin && trees[tree.digest] == nil {
             let sketch = spec.sketches.first { $0.tree == tree.digest }
-            bytes += Double(tree.sizeBytes) * (sketch.map(trees.samples.missingShare) ?? 1)
+            let missing = Double(tree.sizeBytes) * (sketch.map(trees.samples.missingShare) ?? 1)
+            let time = Self.fetchTime(of: missing, atMost: StealPolicy.dataDelayLimit)
+            if time > largest?.fetchTime ?? .zero { largest = (tree, time) }
+            bytes += missing
         }
         missingBytes = bytes
     }
 
     /// The delay; zero when nothing large is missing.
     func length(atMost limit: Duration) -> Duration {
-        .milliseconds(Int64(1_000 * min(missingBytes / Self.bytesPerSecond, limit.seconds)))
+        Self.fetchTime(of: missingBytes, atMost: limit)
+    }
+
+    static func fetchTime(of bytes: Double, atMost limit: Duration) -> Duration {
+        .milliseconds(Int64(1_000 * min(bytes / bytesPerSecond, limit.seconds)))
     }
 }

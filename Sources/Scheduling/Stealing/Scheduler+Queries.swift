@@ -12,6 +12,11 @@ extension Scheduler {
             && (systemFiles.missing(for: spec) == [] || mutation.isOn(.ignoresSystemFiles))
     }
 
+    /// Whether this node can run a task, and has not left it to nodes that may have its volumes.
+    func mayClaim(_ record: TaskRecord, _ membership: Membership) -> Bool {
+        mayRun(record.spec) && !volumes.holdsBack(record, membership)
+    }
+
     /// Every known reason why this node can't run a task.
     package func obstacles(to spec: TaskSpec) -> [Ineligibility] {
         eligibility.reasons(against: spec)

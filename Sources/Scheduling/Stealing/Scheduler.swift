@@ -17,6 +17,8 @@ package struct Scheduler: Sendable {
     private(set) var eligibility: Eligibility
     /// Whether this node has the system files that tasks' software needs.
     package var systemFiles: SystemFiles
+    /// The tasks whose volumes this node lacks.
+    package internal(set) var volumes = MissingVolumes()
     /// The queue of candidates, and this node's free resources.
     package private(set) var stealer: Stealer
     /// Which node holds which task, according to the table.
@@ -151,7 +153,7 @@ package struct Scheduler: Sendable {
             || record.endsWithRankZero
         let isUnattended = isUnattended(record, membership)
         if record.needsPlan, isUnattended { set(record.id, waiting: onlyCloses ? nil : record) }
-        guard isUnattended, onlyCloses || mayRun(record.spec) else {
+        guard isUnattended, onlyCloses || mayClaim(record, membership) else {
             withdraw(record.id)
             return false
         }

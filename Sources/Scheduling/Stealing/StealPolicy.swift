@@ -61,7 +61,9 @@ package struct StealPolicy: Sendable {
     /// The policy's name on the command line.
     package let name: String
     /// The longest extra wait of a node that lacks a task's data; 0…`dataDelayLimit`.
-    package var dataDelayMax: Duration = .seconds(3)
+    package var dataDelayMax: Duration = .seconds(600)
+    /// The part of that wait which needs no evidence that a node with the data will be free.
+    package var blindDataDelayMax: Duration { min(dataDelayMax, .seconds(3)) }
     /// The rule that computes the wait.
     package var rule: any StealRule { holder.rule }
     private let holder: Holder
@@ -77,7 +79,7 @@ package struct StealPolicy: Sendable {
     }
 
     /// The largest `dataDelayMax`.
-    package static let dataDelayLimit: Duration = .seconds(10)
+    package static let dataDelayLimit: Duration = .seconds(3_600)
 
     init(_ name: String, _ rule: some StealRule) {
         self.name = name

@@ -27,6 +27,8 @@ final class FileCluster {
         /// change of usage.
         var space: (disk: DiskRoom, budgetBytes: UInt64)?
         var systemFiles: Set<String> = []
+        /// The folders of volumes that the machine lacks.
+        var missingVolumes: Set<String> = []
         /// Whether fetches are never answered.
         var stallsFetches = false
         /// The error with which the store rejects fetched trees, if any.
@@ -284,7 +286,14 @@ final class FileCluster {
             events.append((index, .persisted(ticket)))
         case .container(let id, let command):
             machine.commands.append((id, command))
-            if case .create = command { events.append((index, .container(id, .created))) }
+            if case .create(let spec, _) = command {
+                var failure = ContainerFailure(code: 125, message: "no such volume")
+                failure.isVolumeMissing = spec.volumes.contains {
+                    machine.missingVolumes.contains($0.source)
+                }
+                events.append(
+                    (index, .container(id, failure.isVolumeMissing ? .failed(failure) : .created)))
+            }
             if command == .start { events.append((index, .container(id, .started))) }
             if let news = machine.control(id, command, at: now) {
                 events.append((index, .container(id, .pause(news))))

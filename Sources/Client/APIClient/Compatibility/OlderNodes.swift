@@ -24,6 +24,7 @@ extension ServerError {
         if ReleasedError.unknownField("index_argument").isSaid(by: message) {
             return "put a member's index in place of {}"
         }
+        if ReleasedError.unknownField("data").isSaid(by: message) { return "use data sets" }
         if ReleasedError.unknownField("grid").isSaid(by: message) { return "run a grid" }
         if ReleasedError.unknownField("replace_in_words").isSaid(by: message) {
             return "replace {} inside a word"

@@ -188,27 +188,32 @@ package struct BlobAPI: Sendable {
     /// Stores a tree whose blobs were already sent to the node.
     ///
     /// - Throws: `ServerError` with status 409 if the node lacks some of them.
-    package func store(_ tree: FileTree) async throws {
+    package func store(_ tree: FileTree, isDataSet: Bool = false) async throws {
         try await repeating {
             _ = try await connection.ask(
-                .POST, APIPaths.trees, TreeView(tree), timeout: BlobAPI.treeWait)
+                .POST, APIPaths.trees + (isDataSet ? "?data=true" : ""), TreeView(tree),
+                timeout: BlobAPI.treeWait)
         }
     }
 
-    /// Waits until the reachable nodes have replicated a tree.
-    package func copy(_ tree: BlobDigest, ack: String?, progress: (UInt64) -> Void) async throws {
+    /// Waits until the reachable nodes have replicated a tree; returns how many nodes store it.
+    @discardableResult
+    package func copy(_ tree: BlobDigest, ack: String?, progress: (UInt64) -> Void) async throws
+        -> Int
+    {
         try await repeating {
-            let isDone = try await connection.readFrames(
+            let copies = try await connection.readFrames(
                 "\(APIPaths.trees)/\(tree)/copies", method: .POST, TreeCopyRequest(ack: ack)
-            ) { (lines: [TreeCopyProgress]) -> Bool? in
+            ) { (lines: [TreeCopyProgress]) -> Int? in
                 for line in lines {
                     if let error = line.error { throw InvalidInput(error) }
-                    if line.copies != nil { return true }
                     progress(line.bytes)
+                    if let copies = line.copies { return copies }
                 }
                 return nil
             }
-            guard isDone != nil else { throw connection.earlyEnd }
+            guard let copies else { throw connection.earlyEnd }
+            return copies
         }
     }
 
@@ -230,7 +235,7 @@ package struct BlobAPI: Sendable {
             timeout: digests.isEmpty ? Connection.answerWait : BlobAPI.blobWait)
     }
 
-    private func repeating<Value>(_ request: () async throws -> Value) async throws -> Value {
+    func repeating<Value>(_ request: () async throws -> Value) async throws -> Value {
         try await Outage.outlast(upTo: absenceMax, whileBusy: true, request)
     }
 }

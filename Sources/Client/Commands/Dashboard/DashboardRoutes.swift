@@ -8,7 +8,7 @@ enum DashboardRoutes {
     /// Paths below `/v1`, in which `*` stands for one segment.
     private static let reads = [
         "access", "health", "overview", "history", "timeline", "shares", "usage", "events",
-        "nodes", "nodes/*/drain", "trees/*/entries", "trees/*/file",
+        "data", "nodes", "nodes/*/drain", "trees/*/entries", "trees/*/file",
         "schedules", "schedules/*", "schedules/*/runs",
         "tasks", "tasks/*", "tasks/*/why", "tasks/*/logs", "tasks/*/stats", "tasks/*/members",
         "tasks/*/rows", "tasks/*/history", "nodes/*/history",

@@ -239,10 +239,11 @@ struct StatusPage {
             task.spec?.localChanges == true
             ? "with changes; for the code, see 'client cp --inputs'"
             : "with no change to tracked files"
-        let sent: [Field] = [
-            ("Commit", task.spec?.localCommit.map { "\($0.prefix(12)), \(changes)" }),
-            ("Files sent", files.inputs.map(UsageText.size)),
-        ]
+        let sent: [Field] =
+            [
+                ("Commit", task.spec?.localCommit.map { "\($0.prefix(12)), \(changes)" }),
+                ("Files sent", files.inputs.map(UsageText.size)),
+            ] + (task.spec?.data ?? []).map { ("Data set", Shell.quoted($0)) }
         let variables = (task.spec?.localVariables ?? []).map(Shell.quoted)
         return sent + softwareFields + [("Variables", variables.joined(separator: " "))] + fields
             + notices + remarks

@@ -35,6 +35,7 @@ struct FileArguments: ParsableArguments {
             "In a project, make a path in your home part of the run, as if the command named it: it goes along, "
                 + "and what the task writes there comes back. Repeatable.", valueName: "path"))
     var homePath: [String] = []
+    @Option(for: \.data) var data: [String]
     @Flag(for: \.delete) var delete: Bool
     @Option(
         help: ArgumentHelp(
@@ -86,6 +87,9 @@ struct FileArguments: ParsableArguments {
             with, withEnv, withoutEnv
         )
         (request.files.noCache, request.files.clearsCache) = (noCache, clearCache)
+        // A project resolves the paths, together with its own.
+        try request.spec.set(
+            \.data, from: project == nil ? DataPaths.resolve(data, isHere: here) : data)
         try request.spec.set(\.delete, from: delete)
         try request.spec.set(\.checkpoint, from: checkpoint.first)
         try request.spec.set(\.moreCheckpoints, from: Array(checkpoint.dropFirst()))

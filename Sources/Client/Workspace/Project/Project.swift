@@ -114,7 +114,10 @@ package struct Project: Sendable {
     /// Like `apply`, but needs no confirmations; for a request that is not submitted.
     package func preview(_ spec: inout SpecView, _ files: inout FileOptions) throws {
         (files.here, files.project) = (true, self)
+        let data = try DataPaths.resolve(
+            spec.data ?? [], listed: file.options["data"] ?? [], in: self)
         try file.fill(&spec)
+        spec.data = data.nonEmpty
         if folder != top, spec.workdir == nil { spec.workdir = place(of: ".") }
         // `{}` is not replaced in words with spaces, so turn "$PWD/{}" into "/work/{}".
         if top.contains(where: \.isWhitespace) {

@@ -21,7 +21,7 @@ package struct ProjectFile: Sendable {
     private static let singles = [
         "cpus", "memory", "gpus", "pids", "disk", "shm-size", "image", "network", "best-effort",
     ]
-    private static let lists = ["resource", "volume", "env", "with", "upload"]
+    private static let lists = ["resource", "volume", "env", "with", "upload", "data"]
     private static let sizeBytesMax = 256 << 10
 
     init() {}

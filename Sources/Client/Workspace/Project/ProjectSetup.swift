@@ -50,6 +50,7 @@ package struct ProjectSetup {
             # env = ["HF_TOKEN", "MODE=batch"]
             # with = ["~/tools"]
             # upload = ["~/tables.csv:data/tables.csv"]
+            # data = ["imagenet:data/train"]
             # volume = ["/data:/data:ro"]
 
             """

@@ -18,6 +18,7 @@ struct VisiblePaths: Sendable {
         (self.project, self.software) = (project, software)
         provided =
             SoftwareLayout.systemFolders + ["/dev", "/proc", "/sys"] + onNodes
+            + DataPaths.all(of: spec)
             + (spec.volumes ?? []).compactMap {
                 try? LocalPath(Quantities.volume($0).target).normalized
             }

@@ -75,7 +75,7 @@ extension RemarkView {
         case .homeSettings:
             !Memo.advice.add([(try? Project.find())?.key(for: message) ?? message]).isEmpty
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,
-            nil:
+            .dataChanges, nil:
             true
         }
     }

@@ -61,7 +61,7 @@ package struct FileOptions {
         }
         guard
             returnsFiles || namesSoftware || importsFiles || !upload.isEmpty
-                || spec.checkpoint != nil
+                || spec.checkpoint != nil || spec.data != nil
         else { return nil }
         let view = FilesView(download: download.map(Self.relative).nonEmpty)
         do {

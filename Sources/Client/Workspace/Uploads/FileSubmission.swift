@@ -224,10 +224,12 @@ package struct FileSubmission {
     {
         cache = caches?.cache(for: plan.sources)
         defer { caches?.prune() }
+        let start = ContinuousClock.now
         let result = try await TreeUpload(
             api: api, sources: plan.sources, cache: cache, rootPaths: request.spec.localPaths ?? []
         ).store()
         for line in notices.lines(about: result) { Output.notice(line) }
+        Output.notice(notices.advice(after: result, took: .now - start))
         if plain.spec.localFolder != nil { Output.notice(notices.line(about: plan.exclusions)) }
         if let cache, let id = plain.id { caches?.record(cache, for: id) }
         guard result.tree.entryCount > 0 else { return nil }

@@ -91,8 +91,10 @@ struct LocalCheckpoints {
         var sent: Set<TreePath> = []
         try Self.forEachFile(.below(path), of: sources) { sent.insert($0) }
         var left = PathTally()
+        var whole = PackSource(path: local.path, destination: path)
+        whole.omittedPaths = here.omittedPaths
         // Ignore errors: an unsent file may be unreadable.
-        try? Self.forEachFile(.below(path), of: [PackSource(path: local.path, destination: path)]) {
+        try? Self.forEachFile(.below(path), of: [whole]) {
             if !sent.contains($0) { left.add($0) }
         }
         guard let text = left.text else { return nil }

@@ -282,6 +282,7 @@ package struct RunPlan {
             let more = isCompiled ? ", and its bytecode" : ""
             fields.append(("Also sent", "\(Shell.quoted(folder.place)), \(text)\(more)"))
         }
+        fields += (spec.data ?? []).map { ("Data set", Shell.quoted($0)) }
         for path in home?.paths.all ?? [] {
             let name = Shell.quoted(path.real)
             if home?.paths.sent.contains(path) == true {

@@ -1,5 +1,6 @@
 import APIClient
 import Console
+import ControlAPI
 import FileTrees
 import Model
 import Synchronization
@@ -18,6 +19,10 @@ struct TreeUpload: Sendable {
 
     /// The delay before a second walk measures the total, so that quick uploads skip it.
     private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
+
+    /// An upload that reuses files is measured only once it has read this much, since the second
+    /// walk would double the cost of a small edit; each file counts as at least 4 KiB.
+    private static let measuredSizeBytesMin: UInt64 = 8 << 20
 
     /// Above this much new data, a notice lists the project's largest folders.
     private static let quietSizeBytesMax: UInt64 = 2 << 30
@@ -54,32 +59,60 @@ struct TreeUpload: Sendable {
         try await api.copy(tree.digest, ack: ack) { bar.update(doneBytes: $0) }
     }
 
-    private func attempt() async throws -> PackResult {
-        let bar = ProgressBar(label)
-        defer { bar.finish() }
-        let cached = cache?.blobs() ?? []
-        let present = Set(cached).subtracting(try await api.missing(of: cached))
-        let uploader = BlobUploader(api)
-        let measuring = Task { await measure(for: bar, uploader) }
-        defer {
-            measuring.cancel()
-            uploader.fail(CancellationError())
+    /// The blobs of a cache that are worth reusing, and that the node has.
+    static func presentBlobs(in cache: UploadCache?, _ api: BlobAPI) async throws -> BlobSet {
+        var present = BlobSet()
+        guard let cached = cache.map(ReusableBlobs.init) else { return present }
+        while let blobs = cached.next(atLeast: BlobList.countMax).nonEmpty {
+            let missing = try await api.missing(of: blobs)
+            for blob in blobs where !missing.contains(blob) { present.insert(blob) }
         }
-        let result = try await withTaskCancellationHandler {
+        return present
+    }
+
+    /// Packs files into an uploader, and returns once the node has all blobs.
+    static func pack(
+        _ sources: [PackSource], into uploader: BlobUploader, _ bar: ProgressBar,
+        configure: @escaping @Sendable (inout PackOptions) -> Void
+    ) async throws -> PackResult {
+        defer { uploader.fail(CancellationError()) }
+        return try await withTaskCancellationHandler {
             try await onThread {
                 var options = PackOptions()
-                options.cache = cache
-                options.presentBlobs = present
-                options.rootPaths = rootPaths
                 options.auditsLinks = true
-                options.folderNanoseconds = folderNanoseconds
                 options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+                configure(&options)
                 let result = try TreePacker.pack(sources, into: uploader, options: options)
                 try uploader.finish()
                 return result
             }
         } onCancel: {
             uploader.fail(CancellationError())
+        }
+    }
+
+    private func attempt() async throws -> PackResult {
+        let bar = ProgressBar(label)
+        defer { bar.finish() }
+        let present = try await Self.presentBlobs(in: cache, api)
+        let uploader = BlobUploader(api)
+        let (reads, didRead) = AsyncStream.makeStream(of: UInt64.self)
+        let measuring = Task {
+            var readBytes: UInt64 = 0
+            if !present.isEmpty {
+                for await sizeBytes in reads {
+                    readBytes += max(sizeBytes, 4_096)
+                    if readBytes >= Self.measuredSizeBytesMin { break }
+                }
+            }
+            didRead.finish()
+            await measure(for: bar, uploader)
+        }
+        defer { measuring.cancel() }
+        let result = try await Self.pack(sources, into: uploader, bar) { options in
+            (options.cache, options.presentBlobs) = (cache, present)
+            options.willRead = { didRead.yield($0) }
+            (options.rootPaths, options.folderNanoseconds) = (rootPaths, folderNanoseconds)
         }
         if result.tree.entryCount > 0 { try await api.store(result.tree) }
         return result
@@ -109,7 +142,8 @@ struct TreeUpload: Sendable {
                 sizes.parts.filter { $0.sizeBytes >= sizes.parts[0].sizeBytes / 20 })
             Output.notice(
                 "sending \(UsageText.bytes(newBytes)) of new data, mostly \(largest); add what "
-                    + "tasks do not need to .magpieignore")
+                    + "tasks do not need to .magpieignore, or store data once with 'client data put'"
+            )
         } catch let error as FileTreeError where [.limit, .clash].contains(error.code) {
             uploader.fail(error)
         } catch {

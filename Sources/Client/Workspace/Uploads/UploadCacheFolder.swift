@@ -14,11 +14,13 @@ package struct UploadCacheFolder {
     /// Beyond these limits, the least recently written caches and upload records are removed.
     static let fileCountMax = 256
     static let sizeBytesMax = 512 << 20
+    private static let dataSizeBytesMax = 4 << 30
 
     private let path: String
     private let sentPath: String
     private let ledgerPath: String
     private let softwarePath: String
+    private let dataPath: String
 
     /// Creates the folder if it is missing.
     package init?(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
@@ -27,7 +29,7 @@ package struct UploadCacheFolder {
         }
         path = "\(base)/magpie/uploads"
         (sentPath, ledgerPath) = ("\(base)/magpie/sent", "\(base)/magpie/downloads")
-        softwarePath = "\(base)/magpie/software"
+        (softwarePath, dataPath) = ("\(base)/magpie/software", "\(base)/magpie/data")
         for folder in [base, "\(base)/magpie", path, sentPath, ledgerPath] { mkdir(folder, 0o700) }
         guard access(path, W_OK) == 0 else { return nil }
     }
@@ -37,6 +39,15 @@ package struct UploadCacheFolder {
         // An extra --upload must not invalidate the cache of the whole project.
         let key = sources.first?.ignoreContext?.isProject == true ? [sources[0]] : sources
         return UploadCache(path: "\(path)/\(Self.name(for: key))")
+    }
+
+    /// The cache for a data set, with what an interrupted upload has read.
+    ///
+    /// Such caches are large, so they have limits of their own.
+    func dataCache(for source: PackSource) -> UploadCache {
+        mkdir(dataPath, 0o700)
+        prune(dataPath, sizeBytesMax: Self.dataSizeBytesMax)
+        return UploadCache(path: "\(dataPath)/\(Self.name(for: [source]))").resumed()
     }
 
     /// The cache for an installed folder; blocks while another client uses it.
@@ -78,7 +89,7 @@ package struct UploadCacheFolder {
         TaskID(MemberID(task)?.array ?? task).map { UploadCache(path: "\(sentPath)/\($0)") }
     }
 
-    private func prune(_ path: String) {
+    private func prune(_ path: String, sizeBytesMax: Int = Self.sizeBytesMax) {
         let files = Files.names(in: path).compactMap { name in
             Files.status("\(path)/\(name)").map {
                 (path: "\(path)/\(name)", sizeBytes: $0.st_size, seconds: $0.st_mtim.tv_sec)
@@ -87,7 +98,7 @@ package struct UploadCacheFolder {
         var sizeBytes = 0
         for (rank, file) in files.sorted(by: { $0.seconds > $1.seconds }).enumerated() {
             sizeBytes += file.sizeBytes
-            let isOverLimit = rank >= Self.fileCountMax || sizeBytes > Self.sizeBytesMax
+            let isOverLimit = rank >= Self.fileCountMax || sizeBytes > sizeBytesMax
             if rank > 0, isOverLimit { unlink(file.path) }
         }
     }

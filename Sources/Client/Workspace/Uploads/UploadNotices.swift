@@ -13,6 +13,9 @@ struct UploadNotices: Sendable {
     private let project: Project?
 
     private static let linkCountMax = 3
+    private static let slowLook: Duration = .seconds(5)
+    /// With fewer entries, a slow upload has another cause than their number.
+    private static let manyEntries: UInt64 = 1_000
     private static let systemFolders = [
         "/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc", "/dev", "/proc", "/sys",
     ]
@@ -20,7 +23,9 @@ struct UploadNotices: Sendable {
     init(for spec: SpecView, beside software: SoftwarePlan? = nil, in project: Project? = nil) {
         self.project = project
         let volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
-        providedFolders = (Self.systemFolders + volumes).map { LocalPath($0).names }
+        providedFolders = (Self.systemFolders + volumes + DataPaths.all(of: spec)).map {
+            LocalPath($0).names
+        }
         installed = software?.folders.flatMap(\.sources).map(\.path) ?? []
     }
 
@@ -28,6 +33,20 @@ struct UploadNotices: Sendable {
     func lines(about result: PackResult) -> [String] {
         let links = result.looseLinks.filter(isLost)
         return skips(in: result) + (line(about: links).map { [$0] } ?? [])
+    }
+
+    /// Names data sets, once for a project, if it took long to find that few of its files have changed.
+    func advice(after result: PackResult, took time: Duration) -> String? {
+        guard let project, time > Self.slowLook, result.tree.entryCount >= Self.manyEntries,
+            result.reusedSizeBytes >= result.tree.sizeBytes / 100 * 99,
+            result.tree.sizeBytes - min(result.tree.sizeBytes, result.reusedSizeBytes)
+                < TreeSketch.sizeBytesMin,
+            !Memo.advice.add([project.key(for: "data put")]).isEmpty
+        else { return nil }
+        return
+            "looking at the project's \(result.tree.entryCount) files took \(Int(time.seconds)) s; "
+            + "to skip a folder of data, store it once with 'client data put NAME DIR', and add to "
+            + "\(ProjectFile.name): data = [\"NAME:DIR\"]"
     }
 
     /// A notice of unreadable files in a project; elsewhere of Git-ignored ones, once per folder.
@@ -66,7 +85,7 @@ struct UploadNotices: Sendable {
         ]
     }
 
-    private func skips(in result: PackResult) -> [String] {
+    func skips(in result: PackResult) -> [String] {
         func skipped(_ paths: [TreePath], count: Int, _ reason: String) -> String? {
             paths.first.map {
                 "skipped \($0)\(count > 1 ? " and \(count - 1) more" : ""): \(reason)"
@@ -84,9 +103,14 @@ struct UploadNotices: Sendable {
     }
 
     func isLost(_ link: LooseLink) -> Bool {
-        let names = LocalPath(link.target).names
-        let isProvided =
-            link.target.isAbsolutePath && providedFolders.contains { names.starts(with: $0) }
+        let place = "\(TaskFiles.directory)/\(link.path.parent)"
+        let names = LocalPath(LocalPath(link.target, in: place).path).names.reduce(into: [String]())
+        {
+            if $1 == ".." { _ = $0.popLast() } else { $0.append($1) }
+        }
+        let isProvided = providedFolders.contains {
+            names.starts(with: $0) && (link.target.isAbsolutePath || $0.first == "work")
+        }
         let end = installed.isEmpty ? nil : LocalPath(link.localPath).resolved
         return !isProvided && !installed.contains { end?.lies(in: $0) == true }
     }

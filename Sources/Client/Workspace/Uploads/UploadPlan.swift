@@ -17,6 +17,8 @@ package struct UploadPlan: Sendable {
     /// The installed folders, which are trees of their own.
     let software: SoftwarePlan?
     let project: Project?
+    /// The places of installed folders and data sets in `/work`, where nothing is sent.
+    private let takenPaths: [TreePath]
     /// The local folder that stands for `/work`.
     private let top: String
     /// An environment that is not sent, though the command may need it.
@@ -44,6 +46,8 @@ package struct UploadPlan: Sendable {
             spec.command, software?.folders.isEmpty == false ? software : nil
         )
         (project, top) = (files.project, files.top)
+        let dataPaths = DataPaths.inWork(of: spec)
+        takenPaths = (software?.takenPaths ?? []) + dataPaths
         if let program = software?.program {
             command[0] = program
         } else if let project, let word = command.first, word.isAbsolutePath {
@@ -64,9 +68,15 @@ package struct UploadPlan: Sendable {
             ) { Output.notice($0) }
         }
         for source in try files.sources(in: folder) {
+            if let place = dataPaths.first(where: { $0.contains(source.destination) }) {
+                throw ClientFailure(
+                    run:
+                        "the data set at \(place) would hide the upload \(Shell.quoted(source.path)); send it to another place, as in --upload SRC:DEST"
+                )
+            }
             if !sources.contains(source) { sources.append(source) }
         }
-        for index in sources.indices { sources[index].omittedPaths = software?.takenPaths ?? [] }
+        for index in sources.indices { sources[index].omittedPaths = takenPaths }
         // `cp` may have left such a folder in the project.
         if project != nil { sources[0].omittedPaths.append(.taskHome) }
         sources = try RepositoryUpload.completing(sources + repositories())
@@ -101,11 +111,16 @@ package struct UploadPlan: Sendable {
         // A checkout's .git goes as the project's does, without logins.
         var (own, repositories) = (paths.sources, [PackSource]())
         for (index, source) in own.enumerated() {
+            own[index].omittedPaths = DataPaths.all(of: spec).map { LocalPath($0).destination }
+                .filter { $0.lies(in: source.path) }
+                .compactMap {
+                    try? TreePath("\(source.destination)/\(LocalPath($0).below(source.path))")
+                }
             guard let rules = sources[0].ignoreContext,
                 let place = try? TreePath("\(source.destination)/.git"),
                 let git = RepositoryUpload.source(at: "\(source.path)/.git", to: place, in: rules)
             else { continue }
-            own[index].omittedPaths = [place]
+            own[index].omittedPaths.append(place)
             repositories.append(git)
         }
         own = try RepositoryUpload.completing(own + repositories)
@@ -137,7 +152,7 @@ package struct UploadPlan: Sendable {
     /// Whether nothing is sent to a path in `/work`.
     func lacks(_ name: String) -> Bool {
         guard let path = try? TreePath(name),
-            software?.takenPaths.contains(where: { $0.contains(path) }) != true
+            !takenPaths.contains(where: { $0.contains(path) })
         else { return false }
         do {
             return try occupant(of: path) == nil
@@ -150,7 +165,7 @@ package struct UploadPlan: Sendable {
     func unsentTops(of paths: [TreePath]) -> [TreePath] {
         var missing: Set<TreePath> = []
         for var path in paths
-        where software?.takenPaths.contains(where: { $0.contains(path) }) != true {
+        where !takenPaths.contains(where: { $0.contains(path) }) {
             while !path.isRoot, missing.insert(path).inserted { path = path.parent }
         }
         var options = PackOptions()
@@ -194,7 +209,7 @@ package struct UploadPlan: Sendable {
         let script = LocalPath(word, in: folder)
         guard !word.isAbsolutePath, script.type == S_IFREG, let names = script.namesInsideFolder,
             let path = try? TreePath(names.joined(separator: "/")), try occupant(of: path) == nil,
-            software?.takenPaths.contains(where: { $0.contains(path) }) != true
+            !takenPaths.contains(where: { $0.contains(path) })
         else { return }
         sources.append(PackSource(path: script.path, destination: path))
     }

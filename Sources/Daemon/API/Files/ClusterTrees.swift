@@ -79,6 +79,19 @@ struct ClusterTrees: Sendable {
         return outputs
     }
 
+    /// Throws if a retry's version of a data set is neither kept nor on a reachable node.
+    func checkData(of spec: TaskSpec) async throws {
+        for mount in spec.data {
+            guard let tree = mount.tree?.digest, try await !driver.read({ $0.isDataSet(tree) }),
+                await !driver.blobs.store.has(tree: tree), try await !relay.hasHolder(of: tree)
+            else { continue }
+            throw Refusal(
+                .conflict,
+                "no reachable node stores the version \(mount.label) of the data set any more; start "
+                    + "the nodes that are down, or submit the task again with --data \(mount.name)")
+        }
+    }
+
     /// Stores a tree on this node, as an upload would; returns `false` if no reachable node has it.
     func fetch(_ tree: BlobDigest) async throws -> Bool {
         if await driver.blobs.store.has(tree: tree) { return true }

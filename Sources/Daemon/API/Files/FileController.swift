@@ -79,7 +79,20 @@ struct FileController: Sendable {
     func commitTree(_ context: APIContext) async throws -> Response {
         let view: TreeView = try await context.decode()
         let tree = try view.tree()
-        try await blobWork { try await $0.commit(tree) { access.mayUse(blob: $0, context.caller) } }
+        let isData = context.query.get("data") == "true"
+        guard
+            isData
+                || tree.sizeBytes <= TreeLimits.sizeBytesMax
+                    && tree.entryCount <= TreeLimits.entryCountMax
+        else {
+            throw InvalidInput(
+                "the tree exceeds the limits of a task's files; store it as a data set")
+        }
+        try await blobWork { store in
+            try await store.commit(tree, for: isData ? .result : .transfer) {
+                access.mayUse(blob: $0, context.caller)
+            }
+        }
         access.grant(.tree, tree.digest, to: context.caller)
         return try .json(TreeView(tree), status: .created)
     }

@@ -48,6 +48,7 @@ struct SubmissionController: Sendable {
                 "no reachable node stores the \(name) of task \(original) any more; start the "
                     + "nodes that are down, or submit the task again")
         }
+        try await trees.checkData(of: retry.spec)
         let starts = retry.spec.checkpoint?.startTrees ?? []
         // Fetch nothing if there are too many checkpoints: the node will refuse the retry.
         for tree in starts

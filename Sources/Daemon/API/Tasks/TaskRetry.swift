@@ -204,7 +204,8 @@ struct TaskRetry: Sendable {
             stored.checkpoint = spec.checkpoint
         }
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
-        stored.submittingTask = spec.submittingTask
+        (stored.submittingTask, stored.dataHolders) = (spec.submittingTask, spec.dataHolders)
+        if !spec.data.isEmpty { stored.sketches = spec.sketches }
         stored.hasTrustedSubmitter = spec.hasTrustedSubmitter
         return stored == spec
     }

@@ -148,9 +148,10 @@ package final class BlobSpace: @unchecked Sendable {
     }
 
     /// Removes old leftovers, and newer ones too if space is short; blocks.
-    func sweep() {
+    func sweep(keepsLonger: Bool = false) {
         guard diskShortage(for: 0) == nil, heldBytes <= overdraftBytes else { return relieve() }
-        let time = clock() - limits.leftoverTime.nanoseconds
+        let time =
+            clock() - (keepsLonger ? limits.longLeftoverTime : limits.leftoverTime).nanoseconds
         sweeper.sweep(before: time, findsOrphans: time >= startedAt)
     }
 

@@ -1,7 +1,15 @@
-import FileTrees
+package import FileTrees
 package import Model
 
 extension BlobStore {
+    /// The root of a stored tree; `nil` when it is not here, or can't be read.
+    package func manifest(of tree: BlobDigest) async -> TreeManifest? {
+        try? await perform { [self] () throws(BlobError) in
+            let source = try reader(of: tree)
+            return try? TreeManifest(root: tree, from: source)
+        }
+    }
+
     /// The sketch of a stored tree; `nil` when it is not here, or can't be read.
     package func sketch(of tree: BlobDigest) async -> TreeSketch? {
         try? await perform { [self] () throws(BlobError) in

@@ -8,6 +8,7 @@ package import Model
 /// blobs/sha256/…          blobs of file trees, synced before they got their names
 /// blobs/incoming/…        blobs that wait for a commit
 /// blobs/trees/…           one empty file for each stored tree
+/// blobs/uploads/…         one empty file for each data set whose upload has begun
 /// images/blobs/sha256/…   blobs of images
 /// ```
 ///
@@ -19,6 +20,8 @@ package final class BlobStore: @unchecked Sendable {
     let trees: TreeBlobs
     let catalog: TreeCatalog
     let sweeper: BlobSweeper
+    /// The uploads of data sets that have begun.
+    package let uploads: LongUploads
     /// The store's budget and free disk space.
     package let space: BlobSpace
     /// The time in nanoseconds since 1970, as on files.
@@ -58,6 +61,7 @@ package final class BlobStore: @unchecked Sendable {
         images = BlobDirectory(path: "\(imageDirectory)/blobs/sha256")
         trees = TreeBlobs(directory: directory, leasesMax: limits.leasesMax)
         catalog = TreeCatalog(directory: "\(directory)/trees")
+        uploads = LongUploads(directory: "\(directory)/uploads", keptTime: limits.longLeftoverTime)
         sweeper = BlobSweeper(blobs: trees, catalog: catalog)
         space = BlobSpace(
             directory: dataDirectory, budgetBytes: budgetBytes, blobs: trees, sweeper: sweeper,
@@ -96,7 +100,7 @@ package final class BlobStore: @unchecked Sendable {
     /// Removes trees unless they were committed again meanwhile, then reports the usage.
     package func drop(_ records: [StoredTree]) { sweeper.drop(records) }
 
-    /// Exempts the size of unfetched results from the budget.
+    /// Exempts the size of unfetched results and data sets from the budget.
     package func exempt(_ bytes: UInt64) { space.exempt(bytes) }
 
     /// Starts removing unpacked trees and leftover blobs until `bytes` are free.
@@ -107,7 +111,7 @@ package final class BlobStore: @unchecked Sendable {
     /// Removes the leftovers of interrupted transfers; to be called every minute or so.
     package func sweep() async {
         await commits.run { [self] in
-            if (try? load()) != nil { space.sweep() }
+            if (try? load()) != nil { space.sweep(keepsLonger: uploads.hasAny(at: clock())) }
         }
     }
 
@@ -150,9 +154,10 @@ package final class BlobStore: @unchecked Sendable {
     ///
     /// A blob for which `isUsable` is false counts as missing.
     package func commit(
-        _ tree: FileTree, using isUsable: @escaping @Sendable (BlobDigest) -> Bool = { _ in true }
+        _ tree: FileTree, for purpose: TreeWriter.Purpose = .transfer,
+        using isUsable: @escaping @Sendable (BlobDigest) -> Bool = { _ in true }
     ) async throws(BlobError) {
-        try await commit(tree, of: TreeWriter(store: self, purpose: .transfer, isUsable: isUsable))
+        try await commit(tree, of: TreeWriter(store: self, purpose: purpose, isUsable: isUsable))
     }
 
     /// Commits a writer's tree on one of the store's threads.
@@ -160,9 +165,11 @@ package final class BlobStore: @unchecked Sendable {
         try await commits.run { Result { () throws(BlobError) in try writer.commit(tree) } }.get()
     }
 
-    /// Creates a writer for a new tree.
-    package func writer(for purpose: TreeWriter.Purpose) -> TreeWriter {
-        TreeWriter(store: self, purpose: purpose)
+    /// Creates a writer for a new tree; it calls `didWork` for each page that it checks.
+    package func writer(
+        for purpose: TreeWriter.Purpose, didWork: @escaping @Sendable () -> Void = {}
+    ) -> TreeWriter {
+        TreeWriter(store: self, purpose: purpose, didWork: didWork)
     }
 
     /// Refuses bytes that would take the disk below its reserve.

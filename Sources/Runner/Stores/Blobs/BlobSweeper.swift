@@ -175,7 +175,7 @@ final class BlobSweeper: @unchecked Sendable {
         let records = catalog.anyRecord(of: tree).map { [$0] } ?? []
         var (keys, isWhole) = (Set<BlobKey>(), true)
         do {
-            try TreeBlobSource(blobs: blobs).forEachBlob(of: tree) { digest in
+            try TreeBlobSource(blobs: blobs, readsAllPages: true).forEachBlob(of: tree) { digest in
                 keys.insert(BlobKey(digest))
                 do throws(BlobError) { _ = try BlobFile(digest, in: blobs.durable) } catch {
                     guard error.isDamage else { throw error }

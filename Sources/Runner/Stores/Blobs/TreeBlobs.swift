@@ -11,6 +11,7 @@ import Model
 final class TreeBlobs: @unchecked Sendable {
     let durable: BlobDirectory
     let staged: BlobDirectory
+    let pageCache = PageCache()
 
     /// Guards the state below, and makes each check atomic with its rename or unlink.
     private let lock = NSLock()
@@ -108,7 +109,8 @@ final class TreeBlobs: @unchecked Sendable {
             guard (try? read(digest)) != nil else { return nil }
             lock.withLock { _ = unverified.remove(digest) }
         }
-        // Look in `staged` first, so that a blob moving to `durable` is not missed.
+        // Most blobs are durable. Look there again last, so that one that is moving is not missed.
+        if let diskBytes = durable.diskBytes(of: digest) { return (false, diskBytes) }
         if let diskBytes = staged.diskBytes(of: digest) { return (true, diskBytes) }
         return durable.diskBytes(of: digest).map { (false, $0) }
     }
@@ -246,10 +248,18 @@ final class TreeBlobs: @unchecked Sendable {
 /// Lets the manifest code read from a store's files.
 struct TreeBlobSource: BlobSource {
     let blobs: TreeBlobs
+    /// Called for each blob that is read.
+    var didRead: @Sendable () -> Void = {}
+    /// Whether every page is read from disk, which finds damage.
+    var readsAllPages = false
 
     var isTrusted: Bool { true }
+    var pageCache: PageCache? { readsAllPages ? nil : blobs.pageCache }
 
-    func blob(_ digest: BlobDigest) throws -> [UInt8] { try blobs.read(digest) }
+    func blob(_ digest: BlobDigest) throws -> [UInt8] {
+        didRead()
+        return try blobs.read(digest)
+    }
 
     /// Visits the root, the pages and the data blobs of a tree; a blob may be visited repeatedly.
     func forEachBlob(of tree: BlobDigest, _ body: (BlobDigest) throws -> Void) throws(BlobError) {

@@ -1,4 +1,4 @@
-import FileTrees
+package import FileTrees
 package import Model
 
 /// Reads a stored tree, and keeps its blobs on disk for the reader's lifetime.
@@ -16,6 +16,9 @@ package final class TreeReader: BlobSource, Sendable {
 
     /// Always true: this reader verifies each blob itself, so that it can report damage.
     package var isTrusted: Bool { true }
+
+    /// The store's summaries of pages.
+    package var pageCache: PageCache? { store.trees.pageCache }
 
     /// Reads and verifies a blob; blocks.
     ///

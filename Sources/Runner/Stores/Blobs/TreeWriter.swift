@@ -14,7 +14,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         /// A tree from a client or peer; it is verified, and must fit within the store's budget and
         /// above the disk's reserve.
         case transfer
-        /// A transfer of a result that nobody has fetched; the default budget does not limit it.
+        /// A transfer of an unfetched result or of a data set; the default budget does not limit it.
         case result
     }
 
@@ -25,6 +25,8 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     private let store: BlobStore
     private let purpose: Purpose
     private let isUsable: @Sendable (BlobDigest) -> Bool
+    /// Reads the manifest, and reports each page as progress.
+    private let source: TreeBlobSource
     private let lock = NSLock()
     /// The blobs that this writer pinned; guarded by `lock`, like the other variables.
     private var pinned: Set<BlobKey> = []
@@ -34,8 +36,10 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
 
     init(
         store: BlobStore, purpose: Purpose,
-        isUsable: @escaping @Sendable (BlobDigest) -> Bool = { _ in true }
+        isUsable: @escaping @Sendable (BlobDigest) -> Bool = { _ in true },
+        didWork: @escaping @Sendable () -> Void = {}
     ) {
+        source = TreeBlobSource(blobs: store.trees, didRead: didWork)
         self.isUsable = isUsable
         self.store = store
         self.purpose = purpose
@@ -104,8 +108,12 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
 
     /// The missing data blobs of a manifest page.
     package func missingBlobs(inPage page: BlobDigest) throws(BlobError) -> [BlobDigest] {
-        try BlobError.readingManifest {
-            try TreeManifest.dataBlobs(inPage: read(page)).filter { try !contains($0) }
+        source.didRead()
+        return try BlobError.readingManifest {
+            let blobs =
+                try source.pageCache?.dataBlobs(inPage: page)
+                ?? TreeManifest.dataBlobs(inPage: read(page))
+            return try blobs.filter { try !contains($0) }
         }
     }
 
@@ -143,7 +151,6 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         var keys: Set<BlobKey> = []
         var diskBytes: UInt64 = 0
         var hasStagedBlobs = false
-        let source = TreeBlobSource(blobs: store.trees)
         do throws(BlobError) {
             try source.forEachBlob(of: tree.digest) { digest in
                 pin(digest)
@@ -177,7 +184,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     private func record(_ tree: BlobDigest, diskBytes: UInt64) throws(BlobError) {
         do throws(BlobError) {
             try store.prepareForWriting()
-            try TreeBlobSource(blobs: store.trees).forEachBlob(of: tree) {
+            try source.forEachBlob(of: tree) {
                 try store.trees.makeDurable($0)
             }
             try store.trees.durable.sync()

@@ -1,14 +1,14 @@
 package import Messaging
 package import Model
 
-/// The submitter who sets or removes an image name.
-package struct ImageAuthor: Hashable, Sendable {
-    /// The submitter's name, which becomes the owner of the image name.
+/// The submitter who sets or removes the name of an image or a data set.
+package struct CatalogAuthor: Hashable, Sendable {
+    /// The submitter's name, which becomes the owner of a new name.
     let name: String
     /// Whether the author may change only its own names.
     let isRestricted: Bool
 
-    /// How many names a restricted author may own; removed names still count.
+    /// How many image names a restricted author may own; removed names still count.
     static let namesMax = 2_048
 
     /// Describes an author.
@@ -20,7 +20,7 @@ package struct ImageAuthor: Hashable, Sendable {
 
 extension ImageCatalog {
     /// Why an author may not change a name in any of its spellings; `nil` when it may.
-    package func refusal(ofChanging name: ImageName, by author: ImageAuthor) -> Refusal? {
+    package func refusal(ofChanging name: ImageName, by author: CatalogAuthor) -> Refusal? {
         guard author.isRestricted else { return nil }
         for entry in liveSpellings(of: name).compactMap({ self[$0] })
         where entry.owner != author.name {
@@ -31,12 +31,12 @@ extension ImageCatalog {
                     + ", and \(author.name) may change only its own; use the image as it is, or "
                     + "choose another name")
         }
-        guard self[name] == nil, count(ownedBy: author.name) >= ImageAuthor.namesMax else {
+        guard self[name] == nil, count(ownedBy: author.name) >= CatalogAuthor.namesMax else {
             return nil
         }
         return Refusal(
             .conflict,
-            "\(author.name) has reached the limit of \(ImageAuthor.namesMax) image names for one "
+            "\(author.name) has reached the limit of \(CatalogAuthor.namesMax) image names for one "
                 + "user, removed ones included; reuse one of them")
     }
 }

@@ -1,0 +1,42 @@
+package import ControlAPI
+package import Model
+import NIOHTTP1
+
+/// The routes for data sets.
+extension BlobAPI {
+    /// The kept versions of all data sets, or of one; by name, and the newest first.
+    package func dataSets(named name: String? = nil) async throws -> [DataView] {
+        try await connection.askNewRoute(for: Self.action) {
+            try await connection.call(
+                .GET, Connection.path(APIPaths.data, [("name", name)]), timeout: Self.listWait)
+        }
+    }
+
+    /// Checks that a data set may be uploaded.
+    package func check(data name: String, _ sizes: DataCheck) async throws -> DataPlanView {
+        try await connection.askNewRoute(for: Self.action) {
+            try await connection.call(
+                .POST, APIPaths.data(name) + "/check", sizes, timeout: Self.treeWait)
+        }
+    }
+
+    /// Makes a tree that the node stores the current version of a data set.
+    package func put(data name: String, _ tree: FileTree) async throws -> DataView {
+        try await repeating {
+            try await connection.call(
+                .PUT, APIPaths.data(name), TreeView(tree), timeout: Self.treeWait)
+        }
+    }
+
+    /// Removes a data set, or one of its earlier versions.
+    package func remove(data name: String, version: String?) async throws {
+        _ = try await connection.askNewRoute(for: Self.action) {
+            try await connection.ask(
+                .DELETE, Connection.path(APIPaths.data(name), [("version", version)]))
+        }
+    }
+
+    /// How long a node may take to ask all others, some of which may be silent.
+    private static let listWait: Duration = .seconds(120)
+    private static let action = "store data sets"
+}

@@ -1,0 +1,138 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Model
+import Workspace
+
+/// `client data`: the data sets of the cluster.
+struct DataCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "data", abstract: "Store data sets, which tasks use by name.",
+        discussion: """
+            A data set is sent once and kept on two nodes. Any user's task can then use it on any \
+            node, without a local copy.
+
+            Example:
+              client data put imagenet /mnt/usb/imagenet
+              client run --data imagenet:data/train python train.py
+            """,
+        subcommands: [
+            DataListCommand.self, DataPutCommand.self, DataGetCommand.self, DataRemoveCommand.self,
+        ], defaultSubcommand: DataListCommand.self)
+}
+
+/// `client data list`: lists the kept versions.
+struct DataListCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list",
+        abstract: "List data sets, their versions, and the nodes that have them.",
+        aliases: ["ls"])
+
+    @OptionGroup var common: CommonOptions
+    @OptionGroup var list: ListOptions
+
+    /// How many nodes a row names, except with `-o wide`.
+    private static let nodesMax = 4
+
+    func run() async throws {
+        let versions = try await BlobAPI(common.connection).dataSets()
+        try list.show(versions, name: { $0.isCurrent ? $0.name : nil }) {
+            Self.table($0, isWide: list.isWide).lines
+        }
+        for version in versions where version.state == "displaced" {
+            Output.notice(
+                "\(version.name)@\(version.version) of \(version.owner) was replaced by a put that did not "
+                    + "know of it, as during an outage; if it is the right one, get it and put it again"
+            )
+        }
+    }
+
+    static func table(_ versions: [DataView], isWide: Bool) -> Table {
+        var table = Table(header: [
+            "NAME", "VERSION", "SIZE", "FILES", "OWNER", "PUT", "KEPT", "NODES",
+        ])
+        for version in versions {
+            let nodes = version.nodes.prefix(isWide ? .max : nodesMax)
+            table.rows.append([
+                version.name, version.version, UsageText.short(version.tree.sizeBytes),
+                "\(version.tree.entries)", version.owner, ClockZone.local.text(version.created),
+                version.keptUntil.map { "until \(ClockZone.local.text($0))" } ?? "current",
+                nodes.isEmpty ? "none reachable" : nodes.listed(of: version.nodes.count),
+            ])
+        }
+        return table
+    }
+}
+
+/// `client data put`: stores a folder.
+struct DataPutCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "put", abstract: "Store a folder or a file as a data set.",
+        discussion: """
+            All users of the cluster can read it, and only you or an admin can replace it. A second \
+            put sends what has changed, and an interrupted one resumes. The version that it \
+            replaces stays for 7 days. Waits until a second node has a copy, then prints \
+            NAME@VERSION.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Argument(help: "Name of the data set.") var name: String
+    @Argument(
+        help: "Folder or file to store. Ignore files do not apply; only its .git stays behind.")
+    var path: String
+    @Flag(help: "Store the files that links lead to, in place of the links.") var followLinks =
+        false
+
+    func run() async throws {
+        let upload = try DataUpload(name, from: path, followsLinks: followLinks, common.connection)
+        Output.line("\(name)@\(try await upload.run().version)")
+    }
+}
+
+/// `client data get`: copies a set to this machine.
+struct DataGetCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "get", abstract: "Copy a data set, or a part of it, to this machine.")
+
+    @OptionGroup var common: CommonOptions
+    @Argument(help: ArgumentHelp("What to copy: NAME[@VERSION][:PATH].", valueName: "name"))
+    var source: String
+    @Argument(help: "Where to put it (default: the folder NAME, or with PATH the current folder).")
+    var destination: String?
+    @Flag(help: "Replace local files that have other content; they are backed up.") var force =
+        false
+
+    func run() async throws {
+        var download = try DataDownload(source, common.connection)
+        download.force = force
+        try await download.run(to: destination)
+    }
+}
+
+/// `client data rm`: removes sets or versions.
+struct DataRemoveCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rm", abstract: "Remove data sets, or earlier versions.",
+        discussion: """
+            Tasks that were already submitted keep their version, also for retries. Nodes free the \
+            space an hour after the last such task is removed, or sooner if they need it.
+            """, aliases: ["remove"])
+
+    @OptionGroup var common: CommonOptions
+    @Argument(
+        help: ArgumentHelp("NAME for all versions of a set, or NAME@VERSION.", valueName: "name"))
+    var names: [String]
+
+    func run() async throws {
+        let sets = try names.map(DataMount.parts)
+        guard sets.allSatisfy({ $0.path == nil }) else {
+            throw InvalidInput(
+                "data rm: only whole versions can be removed; to drop some files, put the set again"
+            )
+        }
+        for (name, version, _) in sets {
+            try await BlobAPI(common.connection).remove(data: name, version: version)
+        }
+    }
+}

@@ -1,0 +1,104 @@
+package import APIClient
+import Console
+import ControlAPI
+import FileTrees
+import Model
+
+/// Copies a data set, or a part of it, to this machine, as `client data get` does.
+package struct DataDownload {
+    /// Whether local files with other content are replaced.
+    package var force = false
+    private let name: String
+    private let version: String?
+    private let path: TreePath
+    private let api: BlobAPI
+
+    /// Reads `NAME[@VERSION][:PATH]`.
+    package init(_ word: String, _ node: Connection) throws {
+        let parts = try DataMount.parts(of: word)
+        (name, version, path) = (parts.name, parts.version, try TreePath(parts.path ?? ""))
+        api = BlobAPI(node)
+    }
+
+    /// Merges the files into a folder; by default one with the set's name, or for a part the current one.
+    package func run(to given: String?) async throws {
+        guard given != "-" else {
+            throw ClientFailure(
+                "'data get' writes to a folder; to print a file, run: client run --data \(name):set "
+                    + "cat \(Shell.quoted("set/\(path.isRoot ? "FILE" : "\(path)")"))")
+        }
+        let found = try await api.dataSets(named: name).filter { view in
+            version.map { view.tree.digest?.hasPrefix("sha256:\($0)") == true } ?? view.isCurrent
+        }
+        guard let view = found.first, found.count == 1 || version == nil else {
+            let label = DataMount(name: name, version: version, path: "").label
+            throw ClientFailure(
+                found.isEmpty
+                    ? "there is no data set \(label); see: client data list"
+                    : "several versions start with \(label); give more digits")
+        }
+        let (reader, destination) = (PartReader(api), given ?? (path.isRoot ? name : "."))
+        reader.interruption.begin()
+        let bar = ProgressBar("downloading", totalBytes: path.isRoot ? view.tree.sizeBytes : nil)
+        defer { bar.finish() }
+        let part = ResultPart(writer: .task, files: view.tree)
+        do {
+            let lines = try await reader.read(part) { [path, force] manifest, source in
+                var (options, kept) = (MergeOptions(), [MergeConflict]())
+                var (keptCount, backups) = (0, String?.none)
+                (options.subpath, options.force) = (path, force)
+                options.conflictSuffix = ".\(view.version)"
+                options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+                options.isCanceled = { reader.interruption.signal != nil }
+                options.conflict = {
+                    keptCount += 1
+                    if kept.isEmpty { kept = [$0] }
+                }
+                options.note = { if case .replaced(_, let folder) = $0 { backups = folder } }
+                let others =
+                    path.isRoot ? try Self.files(in: destination, notIn: manifest, source) : nil
+                try DamagedFiles.merge(
+                    manifest.tree.digest, from: source, into: destination, options: options)
+                return kept.map { Self.text(about: $0, count: keptCount) }
+                    + [
+                        backups.map { "the files that were replaced are in \(Shell.quoted($0))" },
+                        others.map {
+                            "\(Shell.quoted(destination)) also has \($0), which this version of the "
+                                + "set lacks; for an exact copy, get it into a new folder"
+                        },
+                    ].compactMap { $0 }
+            }
+            bar.finish()
+            lines?.forEach(Output.notice)
+        } catch let error as FileTreeError where error.code == .notFound && !path.isRoot {
+            throw ClientFailure("the data set \(name) has no \(Shell.quoted("\(path)"))")
+        } catch let error as ServerError where error.code == .notFound {
+            throw ClientFailure(
+                "no reachable node has the data set \(name); start the nodes that are down")
+        }
+    }
+
+    /// Names the files of a local folder that a set lacks, such as those of an earlier version.
+    private static func files(
+        in folder: String, notIn manifest: TreeManifest, _ source: some BlobSource
+    ) throws -> String? {
+        guard !Files.names(in: folder).isEmpty else { return nil }
+        // Only hashes are kept; a collision at worst leaves a file unnamed.
+        var known: Set<Int> = []
+        try manifest.forEachEntry(from: source) { known.insert($0.path.hashValue) }
+        var (others, options, local) = (PathTally(), PackOptions(), PackSource(path: folder))
+        (options.entryCountMax, options.sizeBytesMax) = (.max, .max)
+        local.entryCountMax = TreeLimits.dataEntryCountMax
+        // Ignore errors: an unreadable local folder must not stop the download.
+        try? TreePacker.forEachFile(of: [local], options: options) {
+            if !known.contains($0.hashValue) { others.add($0) }
+        }
+        return others.text
+    }
+
+    private static func text(about conflict: MergeConflict, count: Int) -> String {
+        "kept your \(Shell.quoted(conflict.path)), and saved the set's as \(Shell.quoted(conflict.savedAs))"
+            + (count > 1 ? "; likewise \(count - 1) more" : "")
+            + "; to replace such files, add --force"
+    }
+}

@@ -1,0 +1,75 @@
+import Console
+import ControlAPI
+import FileTrees
+import Foundation
+import Model
+
+/// Translates between local paths and the places of a task's data sets.
+package enum DataPaths {
+    /// The values of `--data` outside a project, with paths as the task has them.
+    package static func resolve(_ words: [String], isHere: Bool) throws -> [String] {
+        let folder = isHere ? LocalPath(".").resolved : nil
+        return try resolve(words) { _, path in
+            guard let path, let folder, path.lies(in: folder) else { return path }
+            return "\(TaskFiles.directory)/\(LocalPath(path).below(folder))"
+        }
+    }
+
+    /// The values of `--data`, and those of `magpie.toml` that have another name and place.
+    ///
+    /// A value without a path takes the one that the file gives that name.
+    static func resolve(_ own: [String], listed: [String], in project: Project) throws -> [String] {
+        func place(_ path: String, in folder: String) -> String {
+            let whole = LocalPath(path, in: folder).path
+            let inside = project.place(of: whole)
+            guard inside == whole, LocalPath(whole).names.contains("..") else { return inside }
+            return project.place(of: LocalPath(whole).destination)
+        }
+        let defaults = mounts(try resolve(listed) { place($1 ?? $0, in: project.top) })
+        let given = try resolve(own) { name, path in
+            path.map { place($0, in: project.folder) } ?? defaults.first { $0.name == name }?.path
+                ?? place(name, in: project.folder)
+        }
+        let taken = mounts(given)
+        return defaults.filter { mount in
+            !taken.contains { $0.name == mount.name || $0.path == mount.path }
+        }.map(\.text) + given
+    }
+
+    /// The absolute paths of a task's data sets.
+    static func all(of spec: SpecView) -> [String] { mounts(spec.data ?? []).map(\.path) }
+
+    /// The places of a task's data sets in `/work`, where local files are not sent.
+    static func inWork(of spec: SpecView) -> [TreePath] {
+        all(of: spec).filter { $0.lies(in: TaskFiles.directory) }.compactMap { try? TreePath($0) }
+    }
+
+    private static func mounts(_ words: [String]) -> [DataMount] {
+        words.compactMap { try? DataMount(parsing: $0) }
+    }
+
+    private static func resolve(
+        _ words: [String], place: (_ name: String, _ path: String?) -> String?
+    ) throws -> [String] {
+        let home = ProcessInfo.processInfo.environment["HOME"] ?? "~"
+        return try words.map { word in
+            do throws(InvalidInput) {
+                if word.hasSuffix(":ro") || word.hasSuffix(":rw") {
+                    throw InvalidInput("omit \(word.suffix(3)); no task can change a data set")
+                }
+                if word.prefix(while: { $0 != ":" }).contains("/") {
+                    throw InvalidInput(
+                        "expected the name of a data set, got \(word); store a folder as one with: "
+                            + "client data put NAME DIR")
+                }
+                let (name, version, typed) = try DataMount.parts(of: word)
+                // A shell does not expand a tilde after a colon.
+                let path = place(name, typed.map { $0.lies(in: "~") ? home + $0.dropFirst() : $0 })
+                let label = DataMount(name: name, version: version, path: "").label
+                return try DataMount(parsing: "\(label):\(path ?? name)").text
+            } catch {
+                throw ClientFailure(run: "--data: \(error.cause)")
+            }
+        }
+    }
+}

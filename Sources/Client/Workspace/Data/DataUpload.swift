@@ -1,0 +1,139 @@
+package import APIClient
+import Console
+package import ControlAPI
+import FileTrees
+import Glibc
+import Model
+import OperatingSystem
+
+/// Stores a local folder or file as the current version of a data set, as `client data put` does.
+package struct DataUpload: Sendable {
+    private let name: String
+    private let source: PackSource
+    private let api: BlobAPI
+
+    /// How often the files are packed, if they change meanwhile or the node has lost blobs.
+    private static let attemptsMax = 3
+
+    /// Checks the arguments; with `followsLinks`, the set has the files that links lead to.
+    package init(_ name: String, from path: String, followsLinks: Bool, _ node: Connection) throws {
+        guard try DataMount.parts(of: name).name == name else {
+            throw InvalidInput("data put: give only a name, without a version or a path")
+        }
+        guard let type = LocalPath(path).type else {
+            throw ClientFailure("data put: there is no file or folder \(Shell.quoted(path))")
+        }
+        var source = PackSource(path: path)
+        if type != S_IFDIR { source.destination = try TreePath(LocalPath(path).name ?? name) }
+        source.entryCountMax = TreeLimits.dataEntryCountMax
+        source.keptLinkTargets = followsLinks ? [] : nil
+        // A repository's settings may hold a login, and its history the files that were removed.
+        source.omittedPaths = [try TreePath(".git")]
+        (self.name, self.source, api) = (name, source, BlobAPI(node))
+    }
+
+    /// Uploads, names and copies the set, and tells the user what has happened.
+    package func run() async throws -> DataView {
+        // Stay with one node: another would lack the blobs.
+        let api = BlobAPI(try await api.connection.pinned())
+        let former = try await api.check(data: name, DataCheck()).current
+        let (result, plan) = try await store(api)
+        UploadNotices(for: SpecView(command: [])).skips(in: result).forEach(Output.notice)
+        noteOmissions(result)
+        var version = try await api.put(data: name, result.tree)
+        let copies = try await copy(result.tree, wanted: plan.copies, api)
+        version =
+            try await api.dataSets(named: name).first { $0.version == version.version } ?? version
+        let earlier =
+            former.map {
+                $0 == version.version ? "; nothing has changed" : "; \(name)@\($0) stays for 7 days"
+            }
+        Output.notice(
+            "stored \(UsageText.size(version.tree)) on \(version.nodes.listed(of: version.nodes.count)); "
+                + "all users of the cluster can read them\(earlier ?? "")")
+        guard copies >= plan.copies else {
+            throw ClientFailure(
+                "tasks can use \(name), but no second node has taken a copy; the nodes keep trying, so "
+                    + "keep your files until 'client data list' shows two")
+        }
+        return version
+    }
+
+    private func store(_ api: BlobAPI) async throws -> (PackResult, DataPlanView) {
+        for attempt in 1...Self.attemptsMax {
+            let cache = UploadCacheFolder()?.dataCache(for: source)
+            let files = try await survey(cache, present: TreeUpload.presentBlobs(in: cache, api))
+            guard files.total.entryCount > 0 else {
+                throw ClientFailure(
+                    "data put: \(Shell.quoted(source.path)) is empty; is its disk mounted?")
+            }
+            let plan = try await api.check(
+                data: name,
+                DataCheck(sizeBytes: files.total.sizeBytes, newBytes: files.newSizeBytes))
+            if attempt == 1 { plan.notices.forEach(Output.notice) }
+            let bar = ProgressBar("uploading", totalBytes: files.total.sizeBytes)
+            defer { bar.finish() }
+            let result = try await TreeUpload.pack([source], into: BlobUploader(api), bar) {
+                options in
+                Self.configure(&options, cache, present: files.reusable)
+                options.auditsPacks = true
+            }
+            guard !result.hasPartialPack else { continue }
+            do {
+                try await api.store(result.tree, isDataSet: true)
+                return (result, plan)
+            } catch let error as ServerError where error.status == 409 && attempt < Self.attemptsMax
+            {
+                // The node has removed blobs that it had reported as present.
+            }
+        }
+        throw ClientFailure(
+            "data put: the files in \(Shell.quoted(source.path)) keep changing; try again when they are complete"
+        )
+    }
+
+    /// Looks at every file, so that a refusal comes before any upload.
+    private func survey(_ cache: UploadCache?, present: BlobSet) async throws -> SharedUploadPlan {
+        let bar = ProgressBar("looking at the files")
+        defer { bar.finish() }
+        return try await onThread {
+            var options = PackOptions()
+            Self.configure(&options, cache, present: present)
+            options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+            return try SharedUploadPlan(of: [source], options: options)
+        }
+    }
+
+    private static func configure(
+        _ options: inout PackOptions, _ cache: UploadCache?, present: BlobSet
+    ) {
+        (options.cache, options.presentBlobs) = (cache, present)
+        options.sizeBytesMax = TreeLimits.dataSizeBytesMax
+        options.entryCountMax = TreeLimits.dataEntryCountMax
+    }
+
+    /// Waits for copies as long as they advance, since a node ends each wait after an hour.
+    private func copy(_ tree: FileTree, wanted: Int, _ api: BlobAPI) async throws -> Int {
+        let bar = ProgressBar("copying to a second node")
+        defer { bar.finish() }
+        var doneBytes: UInt64 = 0
+        while true {
+            var bytes: UInt64 = 0
+            let copies = try await api.copy(tree.digest, ack: nil) {
+                bytes = $0
+                bar.update(doneBytes: doneBytes + $0)
+            }
+            guard copies < wanted, bytes > 0, doneBytes < 2 * tree.sizeBytes else { return copies }
+            doneBytes += bytes
+        }
+    }
+
+    private func noteOmissions(_ result: PackResult) {
+        if Files.exists("\(source.path)/.git") { Output.notice("left out .git") }
+        guard let link = result.looseLinks.first else { return }
+        let more = result.looseLinks.count > 1 ? " and of others" : ""
+        Output.notice(
+            "the set lacks the target of the link \(FileTreeError.quoted(link.localPath))\(more); to "
+                + "store the files that links lead to, add --follow-links")
+    }
+}

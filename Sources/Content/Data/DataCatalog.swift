@@ -1,0 +1,90 @@
+package import Messaging
+package import Model
+
+/// The versions of all data sets, on every node (decision 119).
+///
+/// Each version is a register of its own, so two `put`s during a partition both survive. A set has
+/// only its newest `versionsMax` rows, which is the same choice in any order of merges.
+package struct DataCatalog: RegisterMap, Hashable, Sendable {
+    /// Each set's rows, the newest first.
+    private var sets: [String: [DataVersion]] = [:]
+    /// The XOR of all rows' hashes, for comparing catalogs.
+    private(set) var fingerprint: UInt64 = 0
+
+    /// How many names a catalog holds, removed ones included.
+    static let namesMax = 4_096
+    /// How many rows a set has; enough for a week of hourly versions.
+    static let versionsMax = 256
+
+    /// How many names there are, removed ones included.
+    package var count: Int { sets.count }
+
+    /// All rows, by name, and the newest first.
+    package var rows: [DataVersion] { sets.sorted { $0.key < $1.key }.flatMap(\.value) }
+
+    /// A set's rows, the newest first.
+    subscript(name: String) -> [DataVersion] { sets[name] ?? [] }
+
+    /// The version that a new task gets.
+    package func current(_ name: String) -> DataVersion? { self[name].first { $0.ending == nil } }
+
+    /// The versions that nodes keep, in the order of `rows`.
+    package func kept(at wall: WallTime) -> [DataVersion] { rows.filter { $0.isKept(at: wall) } }
+
+    /// The kept version whose digest starts with `version`, or else the current one.
+    package func find(_ name: String, version: String?, at wall: WallTime) throws(Refusal)
+        -> DataVersion
+    {
+        let matches = self[name].filter { row in
+            version.map { row.isKept(at: wall) && row.tree.digest.hex.hasPrefix($0) }
+                ?? (row.ending == nil)
+        }
+        guard let first = matches.first else {
+            throw Refusal(
+                .notFound,
+                version.map { "the data set \(name) has no version \($0); see: client data list" }
+                    ?? "there is no data set \(name); see 'client data list', or add it with: "
+                    + "client data put \(name) DIR")
+        }
+        guard let version, matches.count > 1 else { return first }
+        throw Refusal(
+            .invalid,
+            "several versions of the data set \(name) start with \(version); give more digits")
+    }
+
+    /// The rows that count as current although a later one does too.
+    var displaced: [DataVersion] {
+        sets.sorted { $0.key < $1.key }.flatMap { $0.value.filter { $0.ending == nil }.dropFirst() }
+    }
+
+    /// How many names have this owner, removed ones included.
+    func count(ownedBy owner: String) -> Int { sets.values.count { $0.first?.owner == owner } }
+
+    /// The set's name.
+    package static func key(of row: DataVersion) -> String { row.name }
+
+    /// Merges a row, and returns whether that changed anything; a full catalog ignores new names.
+    package mutating func join(_ row: DataVersion) -> Bool {
+        var rows = self[row.name]
+        guard !rows.isEmpty || count < Self.namesMax else { return false }
+        var dropped: DataVersion?
+        if let index = rows.firstIndex(where: { $0.tree.digest == row.tree.digest }) {
+            guard row.supersedes(rows[index]) else { return false }
+            dropped = rows.remove(at: index)
+        }
+        rows.insert(row, at: rows.firstIndex(where: row.isLater) ?? rows.count)
+        if rows.count > Self.versionsMax { dropped = rows.popLast() }
+        guard dropped != row else { return false }
+        for changed in [row, dropped] {
+            fingerprint ^= changed.map { RegisterGossip.hash($0.encoded) } ?? 0
+        }
+        sets[row.name] = rows
+        return true
+    }
+
+    /// Stores all rows of a set under its name.
+    package func writes(of name: String) -> [DurableWrite] {
+        let rows = DataMessage.rows(self[name], wantsYours: false)
+        return [.put(.data, key: Array(name.utf8), value: rows.encoded)]
+    }
+}

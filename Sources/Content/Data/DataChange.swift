@@ -1,0 +1,129 @@
+package import Messaging
+package import Model
+
+/// A client's change of a data set.
+package struct DataChange: Hashable, Sendable {
+    /// What is changed.
+    package enum Kind: Hashable, Sendable {
+        /// Make a tree that this node stores the current version.
+        case put(FileTree, samples: [UInt32])
+        /// Remove one earlier version, or with `nil` the whole set.
+        case remove(version: String?)
+    }
+
+    /// The set's name.
+    package let name: String
+    /// What is changed.
+    package let kind: Kind
+    let author: CatalogAuthor
+
+    /// Describes a change.
+    package init(_ name: String, _ kind: Kind, by author: CatalogAuthor) {
+        (self.name, self.kind, self.author) = (name, kind, author)
+    }
+}
+
+/// The rules for changing data sets.
+extension DataCatalog {
+    /// How many names a restricted author may own; removed names still count.
+    private static let ownNamesMax = 1_024
+
+    /// Throws unless the author may add a version to a set.
+    package func checkPut(of name: String, by author: CatalogAuthor, at wall: WallTime)
+        throws(Refusal)
+    {
+        let rows = self[name]
+        try checkOwner(of: current(name) ?? rows.first { $0.isKept(at: wall) }, is: author)
+        if rows.count >= Self.versionsMax, let oldest = rows.last, oldest.isKept(at: wall) {
+            throw Refusal(
+                .conflict,
+                "the data set \(name) has reached the limit of \(Self.versionsMax) versions; remove "
+                    + "the oldest with: client data rm \(name)@\(oldest.tree.digest.short)")
+        }
+        guard rows.isEmpty else { return }
+        guard count < Self.namesMax,
+            !author.isRestricted || count(ownedBy: author.name) < Self.ownNamesMax
+        else {
+            throw Refusal(
+                .conflict,
+                "a cluster may have \(Self.namesMax) names of data sets, and a user "
+                    + "\(Self.ownNamesMax), removed ones included; reuse one of them")
+        }
+    }
+
+    /// The rows that make a change on a node.
+    func rows(for change: DataChange, on node: NodeID, at wall: WallTime) throws(Refusal)
+        -> [DataVersion]
+    {
+        let (name, known) = (change.name, self[change.name])
+        switch change.kind {
+        case .put(let tree, let samples):
+            try checkPut(of: name, by: change.author, at: wall)
+            let next = known.first.map { $0.created + .milliseconds(1) } ?? wall
+            let version = DataVersion(
+                name: name, tree: tree, samples: samples,
+                owner: current(name)?.owner ?? change.author.name, node: node,
+                created: DataVersion.bounded(max(wall, next)))
+            return [version]
+                + known.filter { $0.ending == nil && $0.tree.digest != tree.digest }
+                .map { $0.ending(as: .replaced, at: wall) }
+        case .remove(nil):
+            let kept = known.filter { $0.isKept(at: wall) }
+            guard let first = current(name) ?? kept.first else {
+                throw Refusal(.notFound, "there is no data set \(name); see: client data list")
+            }
+            try checkOwner(of: first, is: change.author)
+            // Another user's version, from a partition, is that user's to remove.
+            return kept.filter { !change.author.isRestricted || $0.owner == first.owner }
+                .map { $0.ending(as: .removed, at: wall) }
+        case .remove(let digits):
+            let version = try find(name, version: digits, at: wall)
+            try checkOwner(of: version, is: change.author)
+            guard version != current(name) else {
+                throw Refusal(
+                    .conflict,
+                    "\(version.tree.digest.short) is the current version of \(name); put another "
+                        + "one first, or remove all versions with: client data rm \(name)")
+            }
+            return [version.ending(as: .removed, at: wall)]
+        }
+    }
+
+    /// Pins a task's data sets to the versions that they mean now, or meant at the first submission.
+    package func resolving(_ requested: TaskSpec, known: TaskSpec?, at wall: WallTime)
+        throws(Refusal) -> TaskSpec
+    {
+        var spec = requested
+        for (index, mount) in requested.data.enumerated() {
+            // A repeated request may have been resolved while the first one still waited for copies.
+            let version = mount.tree == nil ? mount.version ?? "" : ""
+            let first = known?.data.first {
+                $0.name == mount.name && $0.path == mount.path
+                    && $0.tree?.digest.hex.hasPrefix(version) == true
+            }
+            let tree: FileTree
+            if let resolved = first?.tree ?? mount.tree {
+                tree = resolved
+            } else {
+                tree = try find(mount.name, version: mount.version, at: wall).tree
+            }
+            (spec.data[index].tree, spec.data[index].version) = (tree, tree.digest.short)
+            guard let row = self[mount.name].first(where: { $0.tree == tree }),
+                !row.samples.isEmpty,
+                spec.sketches.count < TreeSketch.countMax,
+                !spec.sketches.contains(where: { $0.tree == tree.digest })
+            else { continue }
+            spec.sketches.append(TreeSketch(tree: tree.digest, samples: row.samples))
+        }
+        return spec
+    }
+
+    private func checkOwner(of version: DataVersion?, is author: CatalogAuthor) throws(Refusal) {
+        guard let version, author.isRestricted, !version.owner.utf8.elementsEqual(author.name.utf8)
+        else { return }
+        throw Refusal(
+            .conflict,
+            "the data set \(version.name) belongs to \(version.owner), and only its owner or an "
+                + "admin may change it; use it as it is, or choose another name")
+    }
+}

@@ -1,0 +1,45 @@
+import Model
+
+/// This node's copies of data sets: how much room they take, and which one may go when room is short.
+struct DataCopies: Sendable {
+    /// The set that each kept version belongs to.
+    private var names: [BlobDigest: String] = [:]
+    /// When each version was last offered to peers.
+    private var offered: [BlobDigest: Instant] = [:]
+
+    /// How many other nodes must promise to keep a version before this node drops its copy.
+    static let keptCount = 2
+
+    /// Sets the kept versions.
+    mutating func replace(with versions: [DataVersion]) {
+        names = Dictionary(versions.map { ($0.tree.digest, $0.name) }) { first, _ in first }
+        offered = offered.filter { names[$0.key] != nil }
+    }
+
+    /// The disk space of the stored sets; versions share most blobs, so only the largest counts.
+    func diskBytes(in stored: TreeRetention) -> UInt64 {
+        let sizes = names.map { ($0.value, stored[$0.key]?.diskBytes ?? 0) }
+        return Dictionary(sizes, uniquingKeysWith: max).values.reduce(0, &+)
+    }
+
+    /// How much of a tree is probably here, as part of another version of its set.
+    func sharedBytes(of tree: BlobDigest, in stored: TreeRetention) -> UInt64 {
+        guard let name = names[tree] else { return 0 }
+        return names.compactMap { $0.value == name ? stored[$0.key]?.diskBytes : nil }.max() ?? 0
+    }
+
+    /// The least recently used version that no open task needs, and that was not offered lately.
+    mutating func takeSpare(
+        _ stored: TreeRetention, _ index: TreeIndex, notOfferedSince time: Instant, at now: Instant
+    ) -> BlobDigest? {
+        let spare = names.keys.compactMap { tree -> (WallTime, BlobDigest)? in
+            guard stored[tree] != nil, let use = index[tree], !use.isNeeded,
+                offered[tree].map({ $0 < time }) != false
+            else { return nil }
+            return (use.time, tree)
+        }
+        guard let (_, tree) = spare.min(by: <) else { return nil }
+        offered[tree] = now
+        return tree
+    }
+}

@@ -1,0 +1,100 @@
+package import Model
+
+/// One version of a data set: a row of the `DataCatalog`.
+package struct DataVersion: Hashable, Sendable {
+    /// Why a version is no longer the current one; a higher cause wins a merge.
+    package enum Ending: UInt8, Sendable {
+        /// A later `put` did not know of this version, as during a partition.
+        case displaced = 1
+        /// A later `put` replaced it.
+        case replaced = 2
+        /// Its owner or an admin removed it.
+        case removed = 3
+    }
+
+    /// The set's name.
+    package var name: String
+    /// The files; their digest identifies the version.
+    package var tree: FileTree
+    /// The samples of the tree's `TreeSketch`.
+    package var samples: [UInt32]
+    /// Who may replace or remove the set, besides admins.
+    package var owner: String
+    /// The node that took the upload.
+    package var node: NodeID
+    /// The time of the `put`, or just after that of the previous version if that is later.
+    package var created: WallTime
+    /// Why the version ended; `nil` while it is current.
+    package var ending: Ending?
+    /// When it ended; zero while it is current.
+    var ended = WallTime(milliseconds: 0)
+
+    /// How long a version is kept after another has taken its place.
+    package static let keptTime: Duration = .seconds(7 * 86_400)
+    /// The latest valid time, so that sums cannot overflow.
+    static let millisecondsMax: Int64 = 1 << 56
+
+    /// Until when a version that is no longer current is kept.
+    package var keptUntil: WallTime? {
+        ending == nil || ending == .removed ? nil : ended + Self.keptTime
+    }
+
+    /// Whether nodes keep the version, and new tasks may name it.
+    package func isKept(at wall: WallTime) -> Bool {
+        ending == nil || keptUntil.map { wall < $0 } == true
+    }
+
+    /// A copy that has ended.
+    func ending(as cause: Ending, at wall: WallTime) -> DataVersion {
+        var version = self
+        (version.ending, version.ended) = (cause, max(Self.bounded(wall), created))
+        return version
+    }
+
+    /// The order of a set's versions.
+    func isLater(than other: DataVersion) -> Bool {
+        (created, node, tree.digest) > (other.created, other.node, other.tree.digest)
+    }
+
+    /// A total order over the rows of one version: a repeated `put` wins, and then an ending.
+    func supersedes(_ other: DataVersion) -> Bool {
+        let own = (created, node, ending?.rawValue ?? 0, ended)
+        let rival = (other.created, other.node, other.ending?.rawValue ?? 0, other.ended)
+        return own == rival ? other.encoded.lexicographicallyPrecedes(encoded) : own > rival
+    }
+
+    static func bounded(_ time: WallTime) -> WallTime {
+        WallTime(milliseconds: min(max(time.milliseconds, 0), millisecondsMax))
+    }
+}
+
+extension DataVersion: WireCodable {
+    /// Writes all properties.
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(name)
+        tree.encode(into: &writer)
+        writer.list(samples) { $0.varint(UInt64($1)) }
+        writer.string(owner)
+        node.encode(into: &writer)
+        writer.varint(UInt64(created.milliseconds))
+        writer.byte(ending?.rawValue ?? 0)
+        writer.varint(UInt64(ended.milliseconds))
+    }
+
+    /// Reads all properties, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        name = try reader.string(max: TaskFilter.nameSizeBytesMax)
+        tree = try FileTree(from: &reader)
+        samples = try reader.list(max: TreeSketch.sampleCount) { (reader) throws(CodecError) in
+            try reader.varint32()
+        }
+        owner = try reader.string(max: TaskSpec.submitterSizeBytesMax)
+        node = try NodeID(from: &reader)
+        created = WallTime(
+            milliseconds: Int64(try reader.varint(max: UInt64(Self.millisecondsMax))))
+        let cause = try reader.byte()
+        ending = Ending(rawValue: cause)
+        guard cause == 0 || ending != nil else { throw .malformed }
+        ended = WallTime(milliseconds: Int64(try reader.varint(max: UInt64(Self.millisecondsMax))))
+    }
+}

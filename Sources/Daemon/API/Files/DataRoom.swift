@@ -1,0 +1,60 @@
+import Cluster
+import Model
+
+/// Decides before an upload whether two nodes have room for a data set.
+struct DataRoom {
+    private typealias Store = (name: String, roomBytes: UInt64)
+
+    /// The node that takes the upload.
+    private let own: Store
+    /// The other nodes that answered, the one with most room first.
+    private let others: [Store]
+
+    init(_ stores: [NodeID: StoreUse], own id: NodeID, names: [(id: NodeID, name: String)]) {
+        let all = names.compactMap { member in
+            stores[member.id]?.dataRoomBytes.map { (member.id, Store(member.name, $0)) }
+        }
+        own = all.first { $0.0 == id }?.1 ?? ("this node", 0)
+        others = all.filter { $0.0 != id }.map(\.1).sorted { $0.roomBytes > $1.roomBytes }
+    }
+
+    /// How many copies a set can get, and what to tell the user; throws if the nodes lack room.
+    ///
+    /// `newBytes` is what this node lacks of it, and `formerBytes` the size of the version that it replaces.
+    func check(sizeBytes: UInt64, newBytes: UInt64, formerBytes: UInt64) throws(Refusal) -> (
+        copies: Int, notices: [String]
+    ) {
+        let remedy =
+            "free some space, remove a set with 'client data rm', or add a node with a larger disk"
+        guard newBytes <= own.roomBytes else {
+            let larger = others.prefix(2).filter { $0.roomBytes >= sizeBytes }.map(\.name)
+            throw Refusal(
+                .conflict,
+                "the files need \(Self.text(newBytes)), and node \(own.name), which takes the upload, "
+                    + "has room for \(Self.text(own.roomBytes)); "
+                    + (larger.count == 2
+                        ? "\(larger[0]) and \(larger[1]) have enough, so connect to one of them with --node ssh://HOST"
+                        : remedy))
+        }
+        // The second node has the former version, but not the part of an interrupted upload.
+        let secondBytes = max(newBytes, sizeBytes - min(sizeBytes, formerBytes))
+        if let best = others.first, best.roomBytes < secondBytes {
+            throw Refusal(
+                .conflict,
+                "a second copy needs \(Self.text(secondBytes)), and no other node has room for more "
+                    + "than \(Self.text(best.roomBytes)) (\(best.name)); \(remedy)")
+        }
+        var notices =
+            others.isEmpty ? ["no other node is reachable, so the set gets only one copy"] : []
+        if max(own.roomBytes, others.first?.roomBytes ?? 0) / 2 < secondBytes {
+            notices.append(
+                "a node unpacks a set before a task uses it, and none may have room for that "
+                    + "(\(Self.text(sizeBytes)) more)")
+        }
+        return (others.isEmpty ? 1 : 2, notices)
+    }
+
+    private static func text(_ bytes: UInt64) -> String {
+        bytes >= 10 << 30 ? "\(bytes >> 30) GiB" : "\(bytes >> 20) MiB"
+    }
+}

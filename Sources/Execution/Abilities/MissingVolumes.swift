@@ -1,0 +1,92 @@
+package import Gossip
+import Messaging
+package import Model
+package import Table
+
+/// The unfinished tasks that this node has left to others, because it lacks the folder of a volume.
+///
+/// Only a claim finds that out, as the task's user. The node then claims the task again only when all
+/// other nodes have passed it on too, so that it fails. It learns that from the attempts' rows, and
+/// from the members' announcements, since a record keeps few rows and an array has many records.
+package struct MissingVolumes: Sendable {
+    /// The number of `records` for each task or array.
+    private var counts: [TaskID: Int] = [:]
+    /// The task or array of each open record that this node has passed on.
+    private var records: [TaskID: TaskID] = [:]
+
+    /// Starts with no tasks.
+    package init() {}
+
+    /// Takes in a changed record, `nil` if it is gone; returns a task or array that is newly passed on.
+    package mutating func observe(_ task: TaskID, _ record: TaskRecord?, on node: NodeID) -> TaskID?
+    {
+        guard let record, record.outcome == nil else {
+            forget(task)
+            return nil
+        }
+        guard !record.spec.volumes.isEmpty, records[task] == nil,
+            Self.passers(of: record).contains(node)
+        else { return nil }
+        let (owner, isNew) = (record.listedID, counts[record.listedID] == nil)
+        // An array stays until it ends, so that its other chunks are not tried here.
+        for id in [task, owner] where records.updateValue(owner, forKey: id) == nil {
+            counts[owner, default: 0] += 1
+        }
+        return isNew ? owner : nil
+    }
+
+    /// Whether this node must leave a task, a chunk or an array to other nodes.
+    package func holdsBack(_ record: TaskRecord, _ membership: Membership) -> Bool {
+        !counts.isEmpty && counts[record.listedID] != nil
+            && Self.anyPeerMayHave(volumesOf: record, membership)
+    }
+
+    /// The passed records that nobody runs, oldest first; members' announcements may release them.
+    package func waiting(in table: TaskTable) -> [TaskID] {
+        records.keys.filter { table.record($0)?.state == .queued }.sorted()
+    }
+
+    /// The names under which this node announces the passed tasks that wait, like missing files.
+    package func announcements(in table: TaskTable) -> [String] {
+        waiting(in: table).filter { records[$0] == $0 }.prefix(NodeReport.missingFilesMax)
+            .map(Self.name)
+    }
+
+    /// Whether another live member may run the task, and is not known to lack its volumes.
+    static func anyPeerMayHave(volumesOf record: TaskRecord, _ membership: Membership) -> Bool {
+        let (passers, key) = (passers(of: record), NodeAbilities.key(name(of: record.listedID)))
+        return membership.members.contains {
+            $0.id != membership.id && $0.state.isInReach && !passers.contains($0.id)
+                && $0.metadata.report?.missingFiles.contains(key) != true
+                && Eligibility.mayRun(record.spec, on: $0.metadata)
+        }
+    }
+
+    private mutating func forget(_ task: TaskID) {
+        guard !records.isEmpty, let owner = records.removeValue(forKey: task) else { return }
+        counts[owner] = counts[owner].flatMap { $0 > 1 ? $0 - 1 : nil }
+    }
+
+    private static func name(of task: TaskID) -> String { "the volumes of \(task)" }
+
+    private static func passers(of record: TaskRecord) -> [NodeID] {
+        record.attempts.compactMap {
+            if $0.started == nil, case .volumeMissing = $0.reason.cause { $0.node } else { nil }
+        }
+    }
+}
+
+extension Allocation {
+    /// The ending of a claim that another node may do better; `nil` if the task is to fail.
+    func passOn(
+        after failure: ContainerFailure, _ context: ExecutionContext, _ table: TaskTable,
+        _ membership: Membership
+    ) -> [Action]? {
+        guard failure.isVolumeMissing, phase == .creating, endCause == nil, claim.rank == nil,
+            spec.ranks == nil, let record = table.record(id.task),
+            MissingVolumes.anyPeerMayHave(volumesOf: record, membership)
+        else { return nil }
+        let reason = OutcomeReason.Cause.volumeMissing(failure.message).text
+        return AttemptReport(self, context).neverRan(reason: reason, backoff: .zero).actions
+    }
+}

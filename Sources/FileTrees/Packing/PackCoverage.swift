@@ -1,0 +1,61 @@
+/// Finds the blobs whose every byte belongs to one of the given extents.
+///
+/// A pack has its files in the order of their paths, so its extents must follow each other from its start.
+struct PackCoverage {
+    private struct Use {
+        /// The blob's bytes before this offset are covered.
+        var end: Int32 = 0
+        let sizeBytes: Int32
+        /// The total length of the extents, which counts repeated content again.
+        var fileBytes: UInt64 = 0
+    }
+
+    private var uses: [UInt64: Use] = [:]
+
+    /// Adds the next extent.
+    mutating func add(_ extent: Extent) {
+        var use = uses[extent.blob.key] ?? Use(sizeBytes: Int32(extent.blobSizeBytes))
+        if extent.offset == use.end { use.end += Int32(extent.length) }
+        use.fileBytes += UInt64(extent.length)
+        uses[extent.blob.key] = use
+    }
+
+    /// Whether some blob has bytes that no extent covers.
+    var hasGaps: Bool { uses.values.contains { $0.end < $0.sizeBytes } }
+
+    /// The blobs that are covered, and the size of the file content in them.
+    var whole: (blobs: BlobSet, fileBytes: UInt64) {
+        let covered = uses.lazy.filter { $0.value.end == $0.value.sizeBytes }
+        return (BlobSet(keys: covered.map(\.key)), covered.reduce(0) { $0 + $1.value.fileBytes })
+    }
+}
+
+/// What an upload for other users can reuse of an earlier one; computed without reading any file.
+///
+/// A reader of a tree can read all of its blobs. So a pack is reused only if all its files are still there,
+/// and unchanged.
+package struct SharedUploadPlan: Sendable {
+    /// The totals that packing would reach.
+    package let total: TreeProgress
+    /// The blobs to reuse.
+    package let reusable: BlobSet
+    /// The size of the files that must be read.
+    package let newSizeBytes: UInt64
+
+    /// Walks the sources with the cache and the present blobs of `options`; throws at a limit.
+    package init(of sources: [PackSource], options: PackOptions) throws {
+        let walk = try SelectedWalk(sources, options: options)
+        let cache = options.cache.map { StampReader(path: $0.path) }
+        var coverage = PackCoverage()
+        try walk.run { item in
+            options.progress(walk.total)
+            guard item.status.kind == .file, let stamp = cache?.stamp(of: item.path),
+                stamp.status == item.status, stamp.isComplete,
+                stamp.extents.allSatisfy({ options.presentBlobs.contains($0.blob) })
+            else { return }
+            for extent in stamp.extents { coverage.add(extent) }
+        }
+        let (blobs, fileBytes) = coverage.whole
+        (total, reusable, newSizeBytes) = (walk.total, blobs, walk.total.sizeBytes - fileBytes)
+    }
+}

@@ -1,0 +1,172 @@
+import Model
+
+/// The overlayfs layer that turns one unpacked tree into another.
+///
+/// Only the pages in which the trees differ are compared, and those that hold their folders.
+package struct TreeDelta {
+    /// The layer's entry count and size.
+    package private(set) var size = TreeProgress()
+    /// Whether the trees share enough to make reusing the old one worthwhile.
+    package private(set) var isWorthwhile = false
+    /// The pages of the new tree that hold the layer's entries; the whole manifest is valid.
+    private(set) var pages: [BlobDigest] = []
+    /// For each entry of `pages` in order, whether the layer has it.
+    private(set) var isWritten: [Bool] = []
+    /// The roots of the subtrees that only the old tree has, in order.
+    private(set) var removed: [TreePath] = []
+
+    /// Reuse needs the trees to share this much `weight`, and a quarter of the old tree.
+    private static let sharedWeightMin: UInt64 = 1 << 20
+
+    /// Compares a tree with one that is unpacked.
+    package init(from old: SavedManifest, to new: TreeManifest, in source: some BlobSource) throws {
+        let (before, after) = (
+            try PageRun.all(of: old.manifest, from: old), try PageRun.all(of: new, from: source)
+        )
+        let (oldRuns, newRuns) = (Set(before.map(\.pages)), Set(after.map(\.pages)))
+        let changed =
+            before.filter { !newRuns.contains($0.pages) }
+            + after.filter { !oldRuns.contains($0.pages) }
+        // The folders above a run's entries are in that run, or above its first entry.
+        let folders = Set(
+            changed.flatMap {
+                sequence(first: $0.first.parent, next: \.parent).prefix { !$0.isRoot }
+            })
+        let compared = Set(changed.map(\.pages))
+            .union(folders.compactMap { PageRun.holder(of: $0, among: after)?.pages })
+        func pages(of runs: [PageRun]) -> [BlobDigest] {
+            runs.lazy.map(\.pages).filter(compared.contains).flatMap { $0 }
+        }
+        self.pages = pages(of: after)
+        let changedWeight = try compare(
+            PageEntries(pages(of: before), from: old), PageEntries(self.pages, from: source))
+        isWorthwhile =
+            TreeProgress(new.tree).weight - changedWeight
+            >= max(Self.sharedWeightMin, TreeProgress(old.manifest.tree).weight / 4)
+    }
+
+    /// Fills in the layer's entries, and returns the weight of those that differ.
+    private mutating func compare(_ old: PageEntries, _ new: PageEntries) throws -> UInt64 {
+        var changed = TreeProgress()
+        /// The new tree's folders above the current path.
+        var above: [(path: TreePath, index: Int)] = []
+        /// The last path that the new tree removes or has as a non-folder.
+        ///
+        /// It already hides the old tree's entries below it, so they need no whiteout.
+        var hiding: TreePath?
+        var before = try old.next()
+        func writeFolders(above path: TreePath) {
+            for folder in above where folder.path.contains(path) { isWritten[folder.index] = true }
+        }
+        func removeOld(upTo end: TreePath?) throws {
+            while let path = before?.entry.path, end.map({ path < $0 }) ?? true {
+                before = try old.next()
+                guard hiding?.contains(path) != true else { continue }
+                hiding = path
+                removed.append(path)
+                writeFolders(above: path)
+            }
+        }
+        while let version = try new.next() {
+            let entry = version.entry
+            try removeOld(upTo: entry.path)
+            while above.last?.path.contains(entry.path) == false { above.removeLast() }
+            isWritten.append(before != version)
+            if before != version {
+                changed.entryCount += 1
+                changed.sizeBytes += entry.sizeBytes
+                writeFolders(above: entry.path)
+            }
+            if before?.entry.path == entry.path { before = try old.next() }
+            if entry.kind == .folder {
+                above.append((entry.path, isWritten.count - 1))
+            } else {
+                hiding = entry.path
+            }
+        }
+        try removeOld(upTo: nil)
+        size.sizeBytes = changed.sizeBytes
+        size.entryCount = UInt64(isWritten.count { $0 } + removed.count)
+        return changed.weight
+    }
+}
+
+/// A page that begins with an entry, and the following pages that begin inside a file.
+private struct PageRun {
+    let first: TreePath
+    var pages: ArraySlice<BlobDigest>
+
+    /// Splits a manifest into runs, and validates it.
+    static func all(of manifest: TreeManifest, from source: some BlobSource) throws -> [PageRun] {
+        var validator = ManifestValidator(
+            sizeBytes: manifest.tree.sizeBytes, entryCount: manifest.tree.entryCount)
+        var runs: [PageRun] = []
+        var index = 0
+        try manifest.forEachSummary(from: source) { page in
+            try validator.check(page)
+            if !page.continuesFile, let first = page.first {
+                runs.append(PageRun(first: first.path, pages: manifest.pages[index...index]))
+            } else if let start = runs.last?.pages.startIndex {
+                runs[runs.count - 1].pages = manifest.pages[start...index]
+            }
+            index += 1
+        }
+        try validator.finish()
+        return runs
+    }
+
+    /// The run in which a path is, or would be.
+    static func holder(of path: TreePath, among runs: [PageRun]) -> PageRun? {
+        var (low, high) = (0, runs.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if path < runs[middle].first { high = middle } else { low = middle + 1 }
+        }
+        return low > 0 ? runs[low - 1] : nil
+    }
+}
+
+/// Reads the entries of whole runs, each with what identifies its content.
+private final class PageEntries {
+    struct Version: Equatable {
+        var entry: TreeEntry
+        var firstExtent: Extent?
+        var laterExtents: BlobDigest?
+    }
+
+    private let source: any BlobSource
+    private let codec = BlobCodec()
+    private var pages: ArraySlice<BlobDigest>
+    private var records: ArraySlice<ManifestRecord> = []
+
+    init(_ pages: [BlobDigest], from source: any BlobSource) {
+        (self.pages, self.source) = (pages[...], source)
+    }
+
+    func next() throws -> Version? {
+        guard case .entry(let entry) = try peek() else { return nil }
+        records.removeFirst()
+        var version = Version(entry: entry)
+        var later: BlobHasher?
+        while case .extent(let extent) = try peek() {
+            records.removeFirst()
+            version.entry.sizeBytes += UInt64(extent.length)
+            if version.firstExtent == nil {
+                version.firstExtent = extent
+                continue
+            }
+            if later == nil { later = BlobHasher() }
+            later?.update(extent.blob.bytes)
+            [extent.offset, extent.length].withUnsafeBytes { later?.update($0) }
+        }
+        version.laterExtents = later?.digest()
+        return version
+    }
+
+    private func peek() throws -> ManifestRecord? {
+        if records.isEmpty, let page = pages.popFirst() {
+            records = try ManifestPage.records(inBlob: source.verifiedBlob(page), codec: codec)[...]
+        }
+        return records.first
+    }
+}

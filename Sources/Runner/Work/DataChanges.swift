@@ -1,0 +1,68 @@
+import FileTrees
+import Glibc
+import Model
+
+/// Finds what a task has changed in its data sets, and which files of earlier tasks they hide.
+enum DataChanges {
+    /// How many entries of a set's upper layer are looked at.
+    private static let searchedCountMax = 10_000
+    private static let lowerFile = "data-layers"
+
+    /// Marks a container's upper layer as that of a data set with these lower layers.
+    static func record(_ lower: [String], in layer: String) throws(SystemError) {
+        try Files.write(text: lower.joined(separator: "\0"), to: "\(layer)/\(lowerFile)")
+    }
+
+    /// Whether a container's upper layer is that of a data set.
+    static func isDataSet(_ layer: String) -> Bool { Files.exists("\(layer)/\(lowerFile)") }
+
+    /// The files that an ended container has created, changed or deleted in such layers; blocks.
+    static func files(in layers: [String]) -> PathTally {
+        var files = PathTally()
+        for layer in layers {
+            let lower = (Files.text("\(layer)/\(lowerFile)") ?? "").split(separator: "\0")
+            let place = Files.text("\(layer)/place") ?? ""
+            var (pending, count) = ([""][...], 0)
+            while count < searchedCountMax, let folder = pending.popFirst() {
+                for name in Files.names(in: "\(layer)/upper\(folder)").sorted().prefix(
+                    searchedCountMax)
+                where name != "__pycache__" {
+                    count += 1
+                    let path = "\(folder)/\(name)"
+                    guard let status = Files.status("\(layer)/upper\(path)") else { continue }
+                    if status.isDirectory {
+                        pending.append(path)
+                    } else if !lower.contains(where: { isCopy(status, of: "\($0)\(path)") }) {
+                        files.add(Array("\(place)\(path)".utf8))
+                    }
+                }
+            }
+        }
+        return files
+    }
+
+    /// A notice of the data sets that lie over earlier tasks' files, which are in the folder `top`.
+    static func notice(hiding top: String, by spec: TaskSpec) -> String? {
+        guard let files = spec.files, !files.imports.isEmpty else { return nil }
+        let work = Files.components(TaskFiles.directory)
+        let clauses = spec.data.compactMap { mount -> String? in
+            guard case let whole = Files.components(mount.path), whole.starts(with: work),
+                case let way = Array(whole.dropFirst(work.count)),
+                // A parent may have left a link on the way.
+                way.indices.allSatisfy({
+                    Files.status(top + Files.path(way[...$0]))?.isDirectory == true
+                }), !Files.names(in: top + Files.path(way)).isEmpty
+            else { return nil }
+            return "the data set \(mount.name) hides their files in \(way.joined(separator: "/")); "
+                + "to see both, give the set another path"
+        }
+        return ImportUnpacker.notice(clauses, about: files)
+    }
+
+    /// Whether a file was only opened for writing, which copies it to the upper layer.
+    private static func isCopy(_ status: stat, of path: String) -> Bool {
+        guard status.isFile, let old = Files.status(path) else { return false }
+        return (status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec)
+            == (old.st_size, old.st_mtim.tv_sec, old.st_mtim.tv_nsec)
+    }
+}

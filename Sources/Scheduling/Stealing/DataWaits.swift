@@ -1,0 +1,200 @@
+import Content
+import Execution
+import Gossip
+package import Model
+import Table
+
+/// Prolongs a `DataDelay` while the nodes with the data can start a task before a fetch would end.
+///
+/// The forecast uses only the task table. A node has the data if the task says so, or if it has run a
+/// task with that data. Each task that it runs now frees its room after the usual run time of such
+/// tasks; one that has outlasted that, or is the first, is expected to run as long again as it has.
+/// Source: decision 119.
+package struct DataWaits: Sendable {
+    /// What is known about the tasks that use one tree, or similar versions of it.
+    private struct History: Sendable {
+        /// The nodes that have run such tasks, the latest last.
+        var nodes: [NodeID] = []
+        /// A moving average of their run times.
+        var runTime: Duration?
+        var lastUse: Instant
+    }
+
+    private struct Wait: Sendable {
+        let tree: BlobDigest
+        let family: UInt32
+        /// When a fetch would have ended.
+        let end: Instant
+        /// Whether this node has no room for the tree, so that any node with it is a better place.
+        var lacksRoom = false
+        /// Whether the task is no longer held back; an array must not begin a second wait.
+        var isOver = false
+    }
+
+    /// The room that a task on a node with the data will free, and in how long.
+    private typealias Opening = (resources: Resources, time: Duration)
+
+    private let policy: StealPolicy
+    private var histories: [UInt32: History] = [:]
+    /// The waits of tasks, and of arrays for their new chunks.
+    private var waits: [TaskID: Wait] = [:]
+    /// When the waits are next renewed.
+    package private(set) var nextReview: Instant?
+
+    /// How long one renewal holds a task back; a wait that is not renewed ends by itself.
+    static let renewal: Duration = .seconds(2)
+    private static let reviewInterval: Duration = .seconds(1)
+    /// How many tasks wait at once; further ones get only the short delay.
+    private static let waitsMax = 1_024
+    private static let historiesMax = 256
+    /// How many nodes a history has.
+    private static let nodesMax = 32
+
+    init(policy: StealPolicy) { self.policy = policy }
+
+    /// Whether fetching a tree takes longer than a node waits without a forecast.
+    func isLarge(_ tree: FileTree) -> Bool {
+        DataDelay.fetchTime(of: Double(tree.sizeBytes), atMost: policy.dataDelayMax)
+            > policy.blindDataDelayMax
+    }
+
+    /// Learns where a task runs, and how long it took.
+    mutating func observe(_ record: TaskRecord, at now: Instant) {
+        guard !record.spec.dataHolders.isEmpty, let attempt = record.latestAttempt,
+            let started = attempt.started
+        else { return }
+        for family in families(of: record.spec) {
+            var history = histories[family] ?? History(lastUse: now)
+            history.nodes = history.nodes.filter { $0 != attempt.node }.suffix(Self.nodesMax - 1)
+            history.nodes.append(attempt.node)
+            if let ended = attempt.ended, record.outcome?.kind == .complete {
+                let time = min(
+                    max(ended - started, .milliseconds(10)), StealPolicy.dataDelayLimit * 1_000)
+                history.runTime = history.runTime.map { ($0 * 3 + time) / 4 } ?? time
+            }
+            history.lastUse = now
+            histories[family] = history
+        }
+        guard histories.count > Self.historiesMax,
+            let oldest = histories.min(by: {
+                ($0.value.lastUse, $0.key) < ($1.value.lastUse, $1.key)
+            })
+        else { return }
+        histories[oldest.key] = nil
+    }
+
+    /// Begins the wait of a task or an array, unless it has had one; ranks get none.
+    mutating func begin(_ task: TaskID, _ spec: TaskSpec, _ delay: DataDelay, at now: Instant) {
+        guard let (tree, fetchTime) = delay.largest, !spec.spansNodes, waits[task] == nil,
+            waits.count < Self.waitsMax, case let length = min(fetchTime, policy.dataDelayMax),
+            length > policy.blindDataDelayMax
+        else { return }
+        waits[task] = Wait(
+            tree: tree.digest, family: Self.family(of: tree, in: spec), end: now + length)
+        nextReview = nextReview ?? now + Self.reviewInterval
+    }
+
+    /// Begins the longest wait, for a data set that does not fit on this node.
+    mutating func begin(
+        _ task: TaskID, _ spec: TaskSpec, lackingRoomFor tree: FileTree, at now: Instant
+    ) {
+        guard !spec.spansNodes, waits[task] == nil, waits.count < Self.waitsMax else { return }
+        waits[task] = Wait(
+            tree: tree.digest, family: Self.family(of: tree, in: spec),
+            end: now + policy.dataDelayMax, lacksRoom: true)
+        nextReview = nextReview ?? now + Self.reviewInterval
+    }
+
+    /// Whether a task or an array is being held back.
+    func holdsBack(_ task: TaskID) -> Bool { waits[task]?.isOver == false }
+
+    /// Forgets a task that has been claimed or has ended.
+    mutating func forget(_ task: TaskID) { if !waits.isEmpty { waits[task] = nil } }
+
+    /// Ends the waits that are not worth it; returns the tasks and arrays to hold back for a `renewal`.
+    mutating func review(
+        _ holders: HolderIndex, _ arrays: TaskArrays, _ content: ContentService, _ table: TaskTable,
+        _ membership: Membership, wall: WallTime, at now: Instant
+    ) -> [TaskID] {
+        var (held, ahead): ([TaskID], [UInt32: Double]) = ([], [:])
+        var openings: [NodeID: [Opening]] = [:]
+        let open = waits.filter { !$0.value.isOver }
+        for (task, wait) in open.sorted(by: { ($0.value.end, $0.key) < ($1.value.end, $1.key) }) {
+            waits[task]?.isOver = true
+            guard let record = table.record(task), now < wait.end, !content.trees.expects(wait.tree)
+            else { continue }
+            let known = record.spec.dataHolders + (histories[wait.family]?.nodes ?? [])
+            let nodes = Set(
+                known + [content.trees.index[wait.tree]?.likelyHolder].compactMap { $0 })
+            var starts = 0.0
+            for node in nodes.sorted() where node != membership.id {
+                guard let member = membership.member(node), member.state == .alive,
+                    Eligibility.mayRun(record.spec, on: member.metadata)
+                else { continue }
+                let found = openings[node] ?? self.openings(on: node, holders, table, at: wall)
+                openings[node] = found
+                starts +=
+                    wait.lacksRoom
+                    ? .infinity : startCount(of: record.spec, wait, in: found, at: now)
+            }
+            let place = ahead[wait.family, default: 0] + Self.queuedCount(of: record, arrays)
+            guard place <= starts else { continue }
+            ahead[wait.family] = place
+            waits[task]?.isOver = false
+            held.append(task)
+        }
+        nextReview = held.isEmpty ? nil : now + Self.reviewInterval
+        return held
+    }
+
+    /// How many tasks like this one can start in some openings before a wait ends.
+    private func startCount(
+        of spec: TaskSpec, _ wait: Wait, in openings: [Opening], at now: Instant
+    )
+        -> Double
+    {
+        openings.reduce(0) { count, opening in
+            let left = wait.end - now - opening.time
+            guard left >= .zero else { return count }
+            let turns = histories[wait.family]?.runTime.map { (left / $0).rounded(.down) } ?? 0
+            return count + (1 + turns) * Self.count(of: spec.resources, in: opening.resources)
+        }
+    }
+
+    private func openings(
+        on node: NodeID, _ holders: HolderIndex, _ table: TaskTable, at wall: WallTime
+    ) -> [Opening] {
+        holders.tasks(of: node).compactMap(table.record).map { record in
+            let age = max(record.latestAttempt?.started.map { wall - $0 } ?? .zero, .zero)
+            let usual = families(of: record.spec).compactMap { histories[$0]?.runTime }.max()
+            var left = usual.flatMap { $0 > age ? $0 - age : nil } ?? age
+            if let timeout = record.spec.timeout { left = min(left, timeout - age) }
+            return (record.spec.resources, max(left, .zero))
+        }
+    }
+
+    private func families(of spec: TaskSpec) -> [UInt32] {
+        (spec.uploads + spec.dataTrees).filter(isLarge).map { Self.family(of: $0, in: spec) }
+    }
+
+    /// A number that most versions of a tree share.
+    private static func family(of tree: FileTree, in spec: TaskSpec) -> UInt32 {
+        spec.sketches.first { $0.tree == tree.digest }?.samples.first
+            ?? tree.digest.bytes.prefix(4).reduce(0) { $0 << 8 | UInt32($1) }
+    }
+
+    /// How many containers a task or an array still has to start.
+    private static func queuedCount(of record: TaskRecord, _ arrays: TaskArrays) -> Double {
+        guard let array = record.spec.array, let report = arrays.report(record.id) else { return 1 }
+        return (Double(report.status.counts[.queued] ?? 0) / Double(array.chunkSize)).rounded(.up)
+    }
+
+    /// How many tasks with this demand fit into some room, with fractions.
+    private static func count(of demand: Resources, in room: Resources) -> Double {
+        let pairs =
+            [(Double(demand.cpuMillis), Double(room.cpuMillis))]
+            + [(Double(demand.memoryBytes), Double(room.memoryBytes))]
+            + demand.counts.entries.map { (Double($0.count), Double(room.counts[$0.name])) }
+        return pairs.filter { $0.0 > 0 }.map { $1 / $0 }.min() ?? 1
+    }
+}

@@ -1,0 +1,29 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// A data set is sent once, and then used by name.
+///
+/// The scripts are the functions of `Tests/Scenarios/Data/checks`.
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
+struct DataSetTests {
+    private static let tasks = ["runs_on_a_set", "leaves_local_data_at_home", "keeps_versions"]
+    private static let transfers = [
+        "gets_a_set", "refuses_before_an_upload", "says_what_it_leaves_out",
+    ]
+
+    @Test func `sets are stored on two nodes, and used on any`() async throws {
+        try await TestCluster.run(of: 3) {
+            try await $0.play(Self.tasks + Self.transfers, of: ["Home", "Data"])
+        }
+    }
+
+    @Test(.slow, .skipped(for: TestUser.obstacle), arguments: TestUser.Kind.allCases)
+    func `tasks use sets on a rootless node`(kind: TestUser.Kind) async throws {
+        try await Checkout.withScratchDirectory { folder in
+            try await TestCluster.run(of: 1, user: try TestUser(kind, in: folder)) {
+                try await $0.play(Self.tasks, of: ["Home", "Data"])
+            }
+        }
+    }
+}

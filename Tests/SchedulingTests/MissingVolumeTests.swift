@@ -1,0 +1,78 @@
+import Gossip
+import Model
+import Testing
+
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Messaging
+@testable import Reports
+@testable import Table
+
+/// A node that lacks the folder of a volume leaves the task to other nodes.
+@Suite struct MissingVolumeTests {
+    private func cluster(of count: Int, folderOn owner: Int?) throws -> FileCluster {
+        let cluster = try FileCluster(count) { $1.volumesAllowed = ["/data"] }
+        for index in 0..<count where index != owner {
+            cluster[index].missingVolumes = ["/data/scans"]
+        }
+        return cluster
+    }
+
+    private func spec(members: UInt32? = nil) -> TaskSpec {
+        var spec = TaskSpec(command: ["read"])
+        spec.volumes = [VolumeMount(source: "/data/scans", target: "/scans", isReadOnly: true)]
+        (spec.resources.cpuMillis, spec.restart, spec.attemptsMax) = (1_000, .never, 1)
+        spec.array = members.map { ArraySpec(indices: MemberIndices(1...$0)) }
+        return spec
+    }
+
+    private func creationCounts(_ cluster: FileCluster) -> [Int] {
+        cluster.machines.map {
+            $0.commands.count { if case .create = $0.command { true } else { false } }
+        }
+    }
+
+    @Test func `tasks wait for the busy node that has the folder, and use no attempt`() throws {
+        let cluster = try cluster(of: 4, folderOn: 2)
+        for number in 1...3 as ClosedRange<UInt64> { cluster.submit(number, spec()) }
+        for count in 1...3 {
+            cluster.pass(30)
+            try #require(cluster.starts.map(\.node) == Array(repeating: 2, count: count))
+            try cluster.finish(cluster.starts[count - 1].id.task)
+        }
+        cluster.pass(2)
+        #expect((1...3).map { cluster.state($0) } == [.complete, .complete, .complete])
+        #expect(creationCounts(cluster).allSatisfy { $0 <= 3 })
+    }
+
+    @Test func `a node tries an array only once`() throws {
+        let cluster = try cluster(of: 3, folderOn: 1)
+        cluster.submit(1, spec(members: 6))
+        for count in 1...6 {
+            cluster.pass(5)
+            try #require(cluster.starts.count == count)
+            try cluster.finish(cluster.starts[count - 1].id.task)
+        }
+        cluster.pass(5)
+        #expect(cluster.state(1) == .complete && creationCounts(cluster) == [1, 6, 1])
+    }
+
+    @Test(arguments: [1, 3, TaskRecord.attemptsMax + 4], [nil, 5] as [UInt32?])
+    func `the task fails if all nodes lack the folder`(count: Int, members: UInt32?) throws {
+        let cluster = try cluster(of: count, folderOn: nil)
+        cluster.submit(1, spec(members: members))
+        for _ in 0..<60 where cluster.state(1) != .failed {
+            cluster.pass(1)
+            for (index, machine) in cluster.machines.enumerated() {
+                for case .storeOutputs(let id, _) in machine.blobCommands {
+                    cluster.store(AttemptOutputs(), of: id, on: index)
+                }
+                machine.blobCommands = []
+            }
+        }
+        #expect(cluster.state(1) == .failed && cluster.starts.isEmpty)
+        guard members == nil else { return }
+        #expect(try cluster.status(FileCluster.task(1), at: 0).attempts.last?.exit?.code == 125)
+    }
+}
