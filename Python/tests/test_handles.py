@@ -9,6 +9,7 @@ import pickle
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 import joblib
@@ -18,6 +19,7 @@ from test_executor import received
 
 import magpie
 from magpie._worker.channel import Channel
+from magpie._worker.sharing import SharedSnapshots
 
 
 @pytest.fixture
@@ -94,6 +96,60 @@ def test_a_value_is_pickled_and_sent_once_and_calls_cannot_change_it(single, str
     assert [single.submit(spoil, handle).result() for _ in range(10)] == [len(data)] * 10
     assert len(pickles) == 1
     assert data.nbytes < sum(streamed) < data.nbytes + 1000
+
+
+@pytest.mark.parametrize("is_project", [False, True])
+def test_a_value_reaches_the_running_workers_of_a_node_once(
+    client, node, streamed, until, lasting_workers, is_project
+):
+    def look(value):
+        time.sleep(0.3)
+        return os.environ["MAGPIE_TASK_ID"], len(value)
+
+    def reaches_all(value, size):
+        seen = set()
+        until(lambda: seen.update(cluster.map(look, [value] * 16)) or len(seen) == 8)
+        return {length for _, length in seen} == {size}
+
+    def kept():
+        return glob.glob(f"{node}/home-caches/*/files/magpie-snapshots/*/snapshot-*[0-9a-f]")
+
+    if is_project:
+        subprocess.run(client.command_line("init"), check=True)
+    with magpie.Executor(8, cpus=0.25, grace=0) as cluster:
+        assert reaches_all("", 0)
+        handle = magpie.put(numpy.ones(1 << 20))
+        assert reaches_all(handle, 1 << 20)
+        assert len(streamed) == len(kept()) == 1
+        del handle
+        until(lambda: not kept())
+        handle = magpie.put(numpy.ones(1 << 20))
+        assert cluster.submit(len, handle).result() == 1 << 20 and kept()
+    until(lambda: not kept())
+
+
+def test_another_worker_asks_for_a_value_when_the_first_loses_its_caller(tmp_path, monkeypatch):
+    monkeypatch.setattr("magpie._worker.sharing.CACHE", str(tmp_path))
+    monkeypatch.setattr("os.path.ismount", lambda path: True)
+    asked, workers = [], {}
+    for name in "ab":
+        (tmp_path / name).mkdir()
+        workers[name] = SharedSnapshots(
+            f"{tmp_path}/{name}", "id", lambda _, asker=name: asked.append(asker)
+        )
+        workers[name].expect("value")
+        workers[name].advance(is_connected=True)
+    assert asked == ["a"]
+    workers["a"].release_all()
+    workers["a"].advance(is_connected=False)
+    workers["b"].advance(is_connected=True)
+    assert asked == ["a", "b"]
+    (tmp_path / "b/value").write_text("sent")
+    for worker in workers.values():
+        worker.advance(is_connected=True)
+        assert not worker.is_waiting and (tmp_path / "a/value").read_text() == "sent"
+        worker.leave()
+    assert asked == ["a", "b"] and not os.listdir(tmp_path / "magpie-snapshots")
 
 
 def test_calls_with_their_own_tasks_upload_a_value_once(project, node):

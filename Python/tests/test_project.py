@@ -81,3 +81,26 @@ def test_here_false_ignores_the_project(top, client):
     command = ["test", "-e", "/work/data"]
     assert client.wait(client.submit(command, here=False)).exit_code == 1
     assert client.wait(client.submit(command)).exit_code == 0
+
+
+@pytest.mark.parametrize("is_listed", [False, True])
+def test_all_tasks_of_an_executor_have_one_version_of_a_data_set(top, client, tmp_path, is_listed):
+    def put(text):
+        (source / "file").write_text(text)
+        subprocess.run(client.command_line("data", "put", "versions", str(source)), check=True)
+
+    def read():
+        return Path(top, "set/file").read_text()
+
+    (source := tmp_path / "source").mkdir()
+    put("old")
+    if is_listed:
+        with (top / "magpie.toml").open("a") as file:
+            file.write('data = ["versions:set"]\n')
+    options = {} if is_listed else {"data": f"versions:{top}/set"}
+    with magpie.Executor(max_tasks_per_child=1, **options) as cluster:
+        assert cluster.submit(read).result() == "old"
+        put("new")
+        assert cluster.submit(read).result() == "old"
+    with magpie.Executor(**options) as cluster:
+        assert cluster.submit(read).result() == "new"

@@ -11,6 +11,8 @@ from ._worker.protocol import Order, Outcome
 
 # How much a worker keeps of the large arguments of earlier calls.
 _KEPT_BYTES_MAX = 256 << 20
+# From this size on, the workers of a node share a snapshot, which costs a round trip.
+_SHARED_BYTES_MIN = 1 << 20
 
 
 class Allocation:
@@ -28,6 +30,9 @@ class Allocation:
         self._objects: dict[str, StoredObject] = {}
         # The snapshots that were sent, by name only, so that their handles decide their lifetime.
         self._snapshots: set[str] = set()
+        # The snapshots that the worker has asked for, kept until the channel has read them.
+        self._missing: list[StoredObject] = []
+        self._sending: list[StoredObject] = []
 
     def __bool__(self) -> bool:
         return bool(self.sent or self.ended)
@@ -70,8 +75,21 @@ class Allocation:
     def note_new_connection(self, held: Iterable[int], names: Iterable[str]) -> list[Pending]:
         """Returns the calls that were lost in transit. `names` are the worker's snapshots."""
         self._objects.clear()
+        # The worker asks again on each connection.
+        self._missing.clear()
         self._snapshots = set(names) - self.inputs
         return self.remove(self.sent.keys() - held)
+
+    def note_missing(self, name: str) -> None:
+        if stored := snapshots.get(name):
+            self._missing.append(stored)
+
+    def send_missing(self, channel: Channel) -> None:
+        if not channel.has_queued:
+            self._sending.clear()
+        while self._missing:
+            self._sending.append(stored := self._missing.pop())
+            channel.send_file(str(stored.path))
 
     def forget_snapshots(self, channel: Channel) -> None:
         """Tells the worker to delete the snapshots whose handles and calls are gone."""
@@ -87,7 +105,10 @@ class Allocation:
             self._objects[stored.name] = stored
         elif stored.name not in self._snapshots:
             self._snapshots.add(stored.name)
-            channel.send_file(str(stored.path))
+            if stored.size < _SHARED_BYTES_MIN:
+                channel.send_file(str(stored.path))
+            else:
+                channel.send((Order.EXPECT, stored.name))
 
     def _trim(self, channel: Channel) -> None:
         used = {stored for call in self.sent.values() for stored in call.packed.objects}

@@ -17,11 +17,13 @@ class Project:
         self.folder = Path(summary["folder"])
         #: The paths that `magpie.toml` sends besides the folder.
         self.sources = [Path(path).resolve() for path in summary["sources"]]
+        #: The data sets in `magpie.toml`.
+        self.data: list[str] = summary["options"].get("data", [])
         #: The options in `magpie.toml` that take one value.
         self.defaults: dict[str, Option] = {
             name.replace("-", "_"): values[0] if values else True
             for name, values in summary["options"].items()
-            if name not in ("resource", "volume")
+            if name not in ("data", "resource", "volume")
         }
 
     @classmethod

@@ -61,6 +61,7 @@ class Session:
     def flush(self, channel: Channel) -> None:
         # An earlier confirmation would delete results that the worker is about to repeat.
         if self.is_ready:
+            self.allocation.send_missing(channel)
             if self._is_confirmation_due or self._orders or channel.has_queued:
                 self._is_confirmation_due = False
                 channel.send((Order.CONFIRM, self._serial))
@@ -120,6 +121,8 @@ class Session:
             returned = self.allocation.remove(fields[0])
             self.allocation.note_slow()
             self._dispatcher.requeue(returned)
+        elif report == Report.MISSING:
+            self.allocation.note_missing(fields[0])
         elif report == Report.STUCK:
             self.is_stuck = True
         elif report == Report.READY and fields[0] == self._nonce:

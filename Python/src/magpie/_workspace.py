@@ -18,7 +18,7 @@ from ._local_files import LocalFiles
 from ._options import Option, flags, texts
 from ._packing import Call, Packed, Packer
 from ._storing import ObjectStore, StoredObject
-from ._worker.protocol import BATCHES, CALLS, RESULTS, WORK, Settings
+from ._worker.protocol import BATCHES, CACHE, CACHE_VARIABLE, CALLS, RESULTS, WORK, Settings
 
 
 class Workspace:
@@ -42,6 +42,7 @@ class Workspace:
         self.uploading = threading.Lock()
         self._has_started = False
         self._temporary = Path(tempfile.mkdtemp(prefix="magpie-calls-"))
+        self._id = os.urandom(16).hex()
         self._results = self.folder / f".magpie-results-{os.urandom(4).hex()}"
         self.store = ObjectStore(self.new_folder())
         try:
@@ -83,13 +84,14 @@ class Workspace:
     ) -> list[str]:
         """Writes a standing worker's inputs. Its port must follow the arguments."""
         inputs.mkdir()
-        (inputs / "secret").write_bytes(pickle.dumps(secret))
+        (inputs / "identity").write_bytes(pickle.dumps((secret, self._id)))
         # A worker holds no work worth waiting for: its calls go to another one.
         options: dict[str, Option] = {"on_partition": "rerun"}
         if self._has_started:
             options["at"] = None
         outputs = [f"{CALLS}/{RESULTS}", f"{CALLS}/{BATCHES}"]
-        return [*self._arguments(inputs, name, objects, outputs, options), "serve"]
+        cache = f"--env={CACHE_VARIABLE}={CACHE}"
+        return [cache, *self._arguments(inputs, name, objects, outputs, options), "serve"]
 
     def job_arguments(self, inputs: Path, members: Sequence[Sequence[Packed]]) -> list[str]:
         """Writes a job's inputs: a task for one member, and an array for several."""

@@ -15,6 +15,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._cluster import Cluster
+from ._data import with_versions
 from ._demand import with_defaults
 from ._environment import Environment
 from ._loop import Loop
@@ -80,6 +81,7 @@ class Executor(concurrent.futures.Executor):
                 f"{per_call[0]!r} needs a task for each call; omit max_tasks_per_child"
             )
         self._cluster.require_limits()
+        options = with_versions(options, project, self._cluster)
         self._has_own_tasks = bool(per_call) or max_tasks_per_child == 1
         self._reuses_process = initializer is not None or max_tasks_per_child is not None
         self._workers_max = max_workers

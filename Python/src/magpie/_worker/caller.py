@@ -26,7 +26,12 @@ class Caller:
     """Keeps each report until it is confirmed, and repeats it on the next connection."""
 
     def __init__(
-        self, listener: socket.socket, secret: bytes, folder: str, held: Callable[[], list[int]]
+        self,
+        listener: socket.socket,
+        secret: bytes,
+        folder: str,
+        held: Callable[[], list[int]],
+        disconnected: Callable[[], None],
     ) -> None:
         #: The worker registers its own descriptors here too.
         self.poll = select.poll()
@@ -37,6 +42,7 @@ class Caller:
         self._secret = secret
         self._folder = folder
         self._held = held
+        self._disconnected = disconnected
         self._handshakes: dict[int, _Handshake] = {}
         self._serial = 0
         self._backlog: deque[tuple[Message, str | None, int]] = deque()
@@ -139,13 +145,15 @@ class Caller:
         for message, path, _ in self._backlog:
             self._send(message, path)
         attempt = (os.environ["MAGPIE_NODE_NAME"], os.environ["MAGPIE_FENCING_TOKEN"])
-        snapshots = [name for name in os.listdir(self._folder) if name.startswith(SNAPSHOT)]
+        names = os.listdir(self._folder)
+        snapshots = [name for name in names if name.startswith(SNAPSHOT) and "." not in name]
         self.report(Report.READY, nonce, self._held(), *attempt, snapshots)
 
     def _disconnect(self) -> None:
         if self.channel:
             self._close(self.channel.socket)
         self.channel = None
+        self._disconnected()
 
     def _close(self, connection: socket.socket) -> None:
         self._handshakes.pop(connection.fileno(), None)

@@ -88,11 +88,12 @@ class Channel:
 
     def _store(self, name: str, offset: int, data: bytes) -> None:
         # A call may have mapped an earlier copy, so that is replaced and not overwritten.
-        draft = os.path.join(self._folder, "draft")
-        with open(draft, "ab" if offset else "wb") as file:
+        # The name of a shared snapshot is a link to its place.
+        path = os.path.realpath(os.path.join(self._folder, os.path.basename(name)))
+        with open(f"{path}.draft", "ab" if offset else "wb") as file:
             file.write(data)
         if len(data) < _PIECE_BYTES:
-            os.replace(draft, os.path.join(self._folder, os.path.basename(name)))
+            os.replace(file.name, path)
 
 
 def _frame(content: object, is_piece: bool) -> bytes:

@@ -25,7 +25,7 @@ def serve(port: str) -> int:
         return PORT_TAKEN
     inputs = set(os.listdir(_FOLDER))
     os.mkdir(f"{_FOLDER}/{RESULTS}")
-    code = Server(_FOLDER, _load("settings"), listener, _load("secret")).run()
+    code = Server(_FOLDER, _load("settings"), listener, *_load("identity")).run()
     # Delete the large arguments that arrived later, or they would be stored as outputs.
     for entry in os.scandir(_FOLDER):
         if entry.name not in inputs:

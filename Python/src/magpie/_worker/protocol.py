@@ -15,6 +15,9 @@ UNSENT = "unsent"
 BATCHES = "batches"
 # The prefix of the files in `CALLS` that hold values from `put`.
 SNAPSHOT = "snapshot-"
+# A task without a lasting ~/.cache gets the node's cache at the path in this variable.
+CACHE_VARIABLE = "MAGPIE_NODE_CACHE"
+CACHE = "/.magpie-cache"
 
 # An argument or a result of at least this size gets a file of its own.
 LARGE_BYTES = 64 << 10
@@ -57,6 +60,7 @@ class Order:
     FORGET: Final = 5  # the name of a large argument
     WRITTEN: Final = 6  # for the files of earlier calls: the version that has each, its `Content`
     END: Final = 7
+    EXPECT: Final = 8  # the name of a snapshot that later calls need, and that the node may have
 
 
 class Report:
@@ -69,6 +73,7 @@ class Report:
     RETURNED: Final = 5  # the numbers of calls that it will not make
     STUCK: Final = 6  # a canceled call runs on, and only the task's end stops it
     ALIVE: Final = 7
+    MISSING: Final = 8  # the name of an expected snapshot that the caller must send
 
 
 class Ending:

@@ -29,6 +29,7 @@ from .protocol import (
     Report,
     Settings,
 )
+from .sharing import SharedSnapshots
 
 # A worker with nothing to do ends when its caller has been silent for this long.
 _ALONE_SECONDS_MAX = 15.0
@@ -62,9 +63,11 @@ class _Running:
 class Server:
     """The worker's event loop. It has only one thread, so that it can fork."""
 
-    def __init__(self, folder: str, settings: Settings, listener: socket.socket, secret: bytes):
-        self._folder = folder
-        self._caller = Caller(listener, secret, folder, self._held)
+    def __init__(
+        self, folder: str, settings: Settings, listener: socket.socket, secret: bytes, executor: str
+    ):
+        self._snapshots = SharedSnapshots(folder, executor, self._ask_for)
+        self._caller = Caller(listener, secret, folder, self._held, self._snapshots.release_all)
         self._written = WrittenFiles(settings["downloads"])
         self._batches = Batches(f"{folder}/{BATCHES}", self._say)
         self._streams = {s.reader: s for s in (Stream(1, self._print), Stream(2, self._print))}
@@ -86,6 +89,7 @@ class Server:
         gc.freeze()
         flush_at = tick_at = beat_at = 0.0
         while self._exit_code is None or self._running:
+            self._snapshots.advance(is_connected=bool(self._caller.channel))
             self._begin_call()
             now, channel = time.monotonic(), self._caller.channel
             if channel and now >= beat_at:
@@ -94,7 +98,8 @@ class Server:
             if channel and channel.has_queued and (now >= flush_at or not self._waiting):
                 flush_at = now + _GATHER_SECONDS
                 self._caller.flush()
-            self._wait(_GATHER_SECONDS if now < flush_at else _TICK_SECONDS)
+            is_due_soon = now < flush_at or self._snapshots.is_waiting
+            self._wait(_GATHER_SECONDS if is_due_soon else _TICK_SECONDS)
             if now >= tick_at:
                 tick_at = now + _TICK_SECONDS
                 self._tick(now)
@@ -128,7 +133,9 @@ class Server:
             self._batches.note_fetched(*fields)
             self._offer_files()
         elif order == Order.FORGET:
-            os.unlink(f"{self._folder}/{fields[0]}")
+            self._snapshots.forget(fields[0])
+        elif order == Order.EXPECT:
+            self._snapshots.expect(fields[0])
         elif order == Order.WRITTEN:
             self._batches.note_written(*fields)
         elif order == Order.END:
@@ -143,10 +150,11 @@ class Server:
         for stream in self._streams.values():
             stream.flush_if_stale()
         is_late = self._waiting and now - self._waiting[0].arrived_at > _HELD_SECONDS_MAX
-        if is_late and self._caller.channel:
+        if is_late and self._caller.channel and not self._snapshots.is_waiting:
             self._return_waiting()
         if not (running := self._running):
-            if not self._waiting and now - self._caller.heard_at > _ALONE_SECONDS_MAX:
+            is_idle = not self._waiting or self._snapshots.is_waiting
+            if is_idle and now - self._caller.heard_at > _ALONE_SECONDS_MAX:
                 self._exit_code = self._exit_code or 0
         elif running.process.has_exited():
             self._end_call(running)
@@ -158,6 +166,10 @@ class Server:
         running = [self._running.call] if self._running else []
         return [call.number for call in (*running, *self._waiting)]
 
+    def _ask_for(self, name: str) -> None:
+        self._caller.report(Report.MISSING, name)
+        self._caller.flush()
+
     def _return_waiting(self) -> None:
         if self._waiting:
             self._caller.report(Report.RETURNED, [call.number for call in self._waiting])
@@ -166,7 +178,7 @@ class Server:
     def _begin_call(self) -> None:
         if self._running or not self._waiting or self._is_stuck or not self._forks.has_capacity():
             return
-        if self._caller.channel and self._caller.is_behind:
+        if self._snapshots.is_waiting or (self._caller.channel and self._caller.is_behind):
             return
         call = self._waiting.popleft()
         process = self._forks.next(call.is_fresh)
@@ -204,6 +216,7 @@ class Server:
     def _prepare_fork(self) -> None:
         """In a fork: closes the worker's sockets, redirects output, and unblocks signals."""
         self._caller.close_in_fork()
+        self._snapshots.close_in_fork()
         for stream in self._streams.values():
             stream.redirect()
         _set_mask(signal.SIG_SETMASK, ())
@@ -230,6 +243,7 @@ class Server:
         self._caller.report(Report.OUTPUT, "stderr", os.fsencode(f"magpie: {line}\n"))
 
     def _end(self) -> None:
+        self._snapshots.release_all()
         deadline = time.monotonic() + EXIT_SECONDS_MAX
         while not self._forks.end() and time.monotonic() < deadline:
             self._printed.poll(_GATHER_SECONDS * 1000)
@@ -243,3 +257,4 @@ class Server:
         self._batches.add_last(self._written.take())
         self._offer_files(is_last=True)
         self._caller.save()
+        self._snapshots.leave()
