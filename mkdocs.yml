@@ -58,6 +58,7 @@ nav:
       - Docs/Guides/Python.md
       - Docs/Guides/Arrays.md
       - Docs/Guides/Runs.md
+      - Docs/Guides/Data.md
       - Docs/Guides/Interactive.md
       - Docs/Guides/Network.md
       - Docs/Guides/Images.md
@@ -102,6 +103,7 @@ nav:
       - Docs/Reference/RemoteAccess.md
       - Docs/Reference/Resources.md
       - Docs/Reference/Runs.md
+      - Docs/Reference/Data.md
       - Docs/Reference/Schedules.md
       - Docs/Reference/Slurm.md
       - Docs/Reference/Tasks.md

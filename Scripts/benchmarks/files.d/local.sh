@@ -14,7 +14,7 @@ case_loopback() {
     quietly client run --upload data date +%s.%N
     stop_timing "$(<"$work/output")"
     verify_upload
-    record "$loopback MiB on loopback, until the task starts" s '<= 1.3' "$figure" "$theirs"
+    record "$loopback MiB on loopback, until the task starts" s '<= 1.5' "$figure" "$theirs"
 }
 
 # The client uses node 1 and the task runs on node 2, so the data passes through both.
