@@ -13,12 +13,12 @@ enum TableMessage: Sendable {
     case same(context: UInt64)
     /// The bucket fingerprints of a dot set that is too large for one page.
     case buckets(TableSet, [UInt64])
-    /// Part of the sender's causal context, as a request for the records that it lacks.
+    /// Requests the records that the sender lacks, by listing part of its causal context.
     ///
     /// If `wantsReply`, the receiver also replies with its own context.
     case context(DotPage, wantsReply: Bool)
-    /// The records and obsolete dots that the receiver lacks. If `isMore`, the receiver asks again
-    /// once these are on its disk.
+    /// The records that the receiver lacks, and the dots that no record has any more (`voids`). If
+    /// `isMore`, the receiver asks again once these are on its disk.
     case records(TableDeltas, voids: [VoidDots], isMore: Bool)
     /// The submission dots of collected tasks; `wantsReply` requests the receiver's.
     case collected(DotPage, wantsReply: Bool)
@@ -37,7 +37,7 @@ enum TableMessage: Sendable {
     static let pushTag: UInt8 = 1
     /// The most deltas in one message.
     static let deltasMax = 16_384
-    /// The most intervals of obsolete dots in one message.
+    /// The most `VoidDots` intervals in one message.
     static let voidsMax = 16_384
 }
 

@@ -19,13 +19,13 @@ package enum TableMutation: String, MutationSwitch {
     case dropsOversized
     /// Copies are counted when they are sent, not when they are acknowledged.
     case countsCopiesOnSend
-    /// A complete chunk is collected whether or not its result is kept.
+    /// A complete chunk is collected even if its result is not yet folded into its array.
     case collectsUnfoldedChunks
     /// A parent is collected though a dependent has not ended.
     case collectsNeededParents
-    /// An array is collected without its pages and failed chunks.
+    /// Collecting an array leaves its result pages and failed chunks in the table.
     case keepsPartsOfCollectedArrays
-    /// A skipped run is collected without the later runs that its close covers.
+    /// When one close skipped several scheduled runs, only the first is marked as collected.
     case forgetsSkippedRuns
     /// A task is collected like any other although nobody has fetched its results.
     case collectsUnfetchedTasks

@@ -50,7 +50,7 @@ package struct TableReplica: Sendable {
     /// When the table next wants `.deadlineReached`, if ever.
     package var nextDeadline: Instant? { min(repair.due, push.nextDeadline ?? repair.due) }
 
-    /// The table's encoded digest, short enough to piggyback on a probe.
+    /// The table's encoded digest, short enough to piggyback on a gossip probe.
     package var digestBytes: [UInt8] { TableMessage.digest(table.digest).encoded }
 
     /// Whether any peer is reachable.

@@ -2,15 +2,15 @@ package import Model
 
 /// Everything that can happen to a node's copy of the task table.
 package enum TableEvent: Sendable {
-    /// Accept a new task; `stored` reports its copies.
+    /// Accept a new task; the effect `stored` reports how many disks hold it.
     case submit(TaskSpec, id: TaskID, wall: WallTime, wantedCopies: Int)
     /// A known task was resubmitted: report how many disks hold it.
     case secure(TaskID, wantedCopies: Int)
     /// Set a task's cancel flag.
     case cancel(TaskID)
-    /// Raise the cancel flags of many tasks in one write.
+    /// Set the cancel flags of many tasks in one write.
     case cancelAll([TaskID])
-    /// Join an attempt's row into its task.
+    /// Merge an attempt's row into its task's record.
     case writeAttempt(TaskID, AttemptRow)
     /// Record the final result that the lock committed.
     case close(TaskID, TaskOutcome, token: FencingToken?, wall: WallTime)
@@ -18,9 +18,9 @@ package enum TableEvent: Sendable {
     case writeChunkAttempt(ChunkID, AttemptRow)
     /// Record the final result that the lock committed for a chunk, which may have no record.
     case closeChunk(ChunkID, TaskOutcome, token: FencingToken?, wall: WallTime)
-    /// Join checkpoints into a task's record.
+    /// Merge checkpoints into a task's record.
     indirect case writeCheckpoints(TaskID, CheckpointRegister)
-    /// Join a set-aside checkpoint or a checkpoint remark into a task's record.
+    /// Record a task's checkpoint warning, or a checkpoint that is excluded from automatic resume.
     indirect case writeCheckpointExtras(TaskID, CheckpointExtras)
     /// Merge a roster into a task's record, and create its ranks' records.
     indirect case writeRoster(TaskID, Roster)
@@ -74,7 +74,7 @@ package enum TableEffect: Sendable {
     case resultsLapsed(TaskID, ResultLapse)
     /// Another process issues dots under this node's boot ID.
     case duplicateSuspected
-    /// The peer responds, but has long persisted no changes.
+    /// The peer responds, but has written no changes to its disk for a long time.
     case peerStalled(NodeID)
 }
 
@@ -115,10 +115,10 @@ package struct TableConfiguration: Hashable, Sendable {
     /// How often to check for under-replicated submissions; each is pushed again at its 2nd, 4th
     /// and 8th check.
     package var resendInterval: Duration = .milliseconds(250)
-    /// The most checks for missing copies of a submission; then anti-entropy takes over.
+    /// How many times an under-replicated submission is checked before anti-entropy takes over.
     var looksMax = 8
 
-    /// How often to compare ranges with a random peer, even if the contexts match.
+    /// How often to compare record fingerprints with a random peer, even if causal contexts match.
     package var rangesInterval: Duration = .seconds(30)
     /// How long a lagging peer may persist nothing before collection stops waiting for it.
     ///
@@ -147,9 +147,9 @@ package struct TableConfiguration: Hashable, Sendable {
     static let messageSizeBytesMax = 512 << 10
     /// The most messages in reply to one `DotPage`; the peer then asks for the rest.
     static let repairMessagesMax = 8
-    /// The most pages sent at once.
+    /// The most `DotPage`s sent to a peer at once.
     static let pagesAtOnceMax = 16
-    /// The most buckets of a large set that are compared at once.
+    /// The most buckets of a large dot set that anti-entropy compares at once.
     static let bucketsAtOnceMax = 16
     /// The most pushes awaiting an ack; acks for older pushes are ignored.
     static let acksMax = 16_384

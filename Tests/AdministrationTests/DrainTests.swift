@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Whole nodes are drained and resumed.
+/// Tests draining and resuming nodes.
 @Suite struct DrainTests {
     private let task = FileCluster.task(1)
 
@@ -30,8 +30,8 @@ import Testing
 
         cluster.tell(0, .container(id, .exited(ExitStatus(code: 0))))
         #expect(cluster.drain(0, .status)?.step == .results)
-        // Choose a tree whose second copy goes to node 1 first; that node may be switched off as
-        // well.
+        // Choose a tree whose preferred node for the second copy is node 1, which may be switched
+        // off too.
         var outputs = AttemptOutputs()
         let peers = try [1, 2].map { try cluster.node($0) { $0.id } }
         let tree = try #require(

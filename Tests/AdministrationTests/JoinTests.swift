@@ -14,7 +14,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A joiner is a member at once, but its caller gets the reply only once that is on disk.
+/// A joiner is a member at once, but the join request is answered only once that is on disk.
 @Suite struct JoinTests {
     @Test func `a join is confirmed only once it is on disk`() throws {
         var pair = try JoiningPair()
@@ -76,7 +76,7 @@ import Testing
         if case .refused(let refused)? = pair.answer { refusal = refused.message }
         let isRefused = refusal?.hasPrefix("node node0 is the lock's only voter") == true
         #expect(isRefused == isPermanentNonVoter)
-        // If the second node may vote, the reply waits until that node has become a voter.
+        // If the second node may vote, the eviction is answered only once that node is a voter.
         #expect((pair.answer == nil) != isPermanentNonVoter)
     }
 

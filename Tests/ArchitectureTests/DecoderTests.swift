@@ -49,7 +49,7 @@ import Testing
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
         "WorkerRecord", "WorkerRecord.Loss", "StartRecord",
-        // Generic, and fuzzed as `LimitMessage` and `DataMessage`.
+        // This generic type is fuzzed as `LimitMessage` and `DataMessage`.
         "RegisterMessage",
         // These types decode the client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
@@ -71,7 +71,8 @@ import Testing
         "Client/InstallRecords": "",
         "Client/JobLink": "",
         "Client/Login": "",
-        // Foundation parses the user's own results; `ResultFileTests` gives random text to the rest.
+        // `ResultFile` reads the user's own results, partly through Foundation. `ResultFileTests`
+        // feeds random text to its own parsing code.
         "Client/ResultFile": "",
         "Client/StoredCredentials": "",
         "Client/TaskRoutes": "ControlAPI.EventLines",

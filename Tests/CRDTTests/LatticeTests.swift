@@ -29,7 +29,6 @@ import Testing
         return set
     }
 
-    /// A number under a key.
     private struct Numbered: KeyedLattice, Equatable {
         let key: Int
         var number: Int
@@ -104,8 +103,8 @@ import Testing
                 let expected = left.contains(dot) && !right.contains(dot)
                 #expect(difference.contains(dot) == expected, "seed \(seed), \(dot)")
             }
-            // Adding the difference to `right` gives the union, and the difference has no needless
-            // splits.
+            // Joining the difference into `right` gives the union, and the difference's adjacent
+            // intervals are merged.
             var union = right
             union.join(difference)
             var whole = right

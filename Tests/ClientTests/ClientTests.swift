@@ -128,7 +128,7 @@ import Testing
 
     struct BadFile: CustomTestStringConvertible, Sendable {
         let bytes: [UInt8]
-        /// How the message begins.
+        /// The expected start of the error message.
         let words: String
         var testDescription: String { words }
     }

@@ -13,7 +13,7 @@ import Testing
     private static let text = "a b \r\n\r\n \t\n\u{FEFF}é😀\r#c"
     private static let entries = ["a b ", "é😀", "#c"]
 
-    /// The entries, or the one error message.
+    /// Parses `bytes` as an `--each-line` file; returns its entries, or only the error message.
     private func read(_ bytes: some Sequence<UInt8>, isNulSeparated: Bool = false) throws
         -> [String]
     {

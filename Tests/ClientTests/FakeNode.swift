@@ -21,13 +21,13 @@ final class FakeNode: Sendable {
     }
 
     enum Answer: Sendable {
-        /// A status, and all of a body.
+        /// Replies with this HTTP status and a complete body.
         case whole(Int, String)
         /// Status 200, and a binary body.
         case bytes([UInt8])
         /// Sends the start of a body, then stalls.
         case begun(String)
-        /// The beginning of a body; then the connection ends.
+        /// Sends the start of a body, then closes the connection.
         case broken(String)
         /// Status 200 with these headers, and a body without end, sent as fast as it is read.
         case endless(HTTPHeaders)

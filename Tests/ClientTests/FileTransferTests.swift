@@ -15,7 +15,7 @@ import TreeFixtures
 @testable import Submission
 @testable import Workspace
 
-/// Uploads and downloads against a node that answers as the test says.
+/// Uploads and downloads against a fake node with scripted replies.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct FileTransferTests {
     /// A task ID from the year 2100, so the task is newer than any local file; `earlyID` is from
     /// 2025.
@@ -28,7 +28,7 @@ import TreeFixtures
 
     struct Upload: CustomTestStringConvertible, Sendable {
         var isExplicit = false
-        /// The route whose first request is refused, and how.
+        /// The route whose first request the fake node refuses, with `status` and `code`.
         let route: String
         let status: Int
         var code = "conflict"

@@ -11,7 +11,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// `client list`, `client status` and names, against a node that ignores the list's window.
+/// Tests `client list`, `client status` and task names, against a node that always lists all tasks.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct HistoryTests {
     private static let now = WallTime(milliseconds: 1_800_000_000_000)
 

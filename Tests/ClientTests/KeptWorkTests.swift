@@ -209,7 +209,8 @@ import TreeFixtures
         #expect(resumeCommands(task) == commands)
         task.attempts[1].began?.unchanged = true
         #expect(resumeCommands(task) == commands + [commands[1]])
-        // The second attempt now has a set-aside checkpoint, so it did change its folder.
+        // Assign the checkpoint in `setAside` to the second attempt, which then counts as having
+        // changed its checkpoint folder.
         task.setAside?[0].token = "1.2"
         task.state = "queued"
         #expect(resumeCommands(task) == commands.map { "\($0) && client cancel 000000000001" })

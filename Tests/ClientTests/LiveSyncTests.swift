@@ -13,7 +13,7 @@ import TreeFixtures
 @testable import Submission
 @testable import Workspace
 
-/// Which runs get live sync, what an older cluster gets, and what the user is told.
+/// Tests which runs use live sync, the fallback on older clusters, and the client's messages.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LiveSyncTests {
     private static let id = "019b0000-0000-7000-8000-000000000001"
     private static let task = TaskView(id: id, state: "running", command: ["sh"], submitted: "t")

@@ -32,7 +32,7 @@ import Testing
 }
 
 @Suite struct LastLinesTests {
-    /// A piece that begins with `!` is on standard error.
+    /// In the arguments, a piece of output that begins with `!` is written to standard error.
     @Test(
         arguments: [
             (["!\r1%", "!\r2", "!%", "Error\n"], ["2%", "Error"]),

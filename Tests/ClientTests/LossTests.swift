@@ -118,8 +118,8 @@ import Testing
                 input.confirm(upTo: 2)
             }
             input.taskEnded(at: start + absence)
-            // The end is reported again when the task's output arrives, much later; the first time
-            // counts.
+            // The task's end is reported again when its output arrives, much later. Only the first
+            // report counts.
             input.taskEnded(at: start + .seconds(3_600))
             return input.loss
         }

@@ -1,18 +1,18 @@
 import Testing
 
-/// A submission in each of its encodings.
+/// One sample task submission, as request JSON, wire bytes, response JSON and status text.
 struct OptionSample: CustomTestStringConvertible, Sendable {
     let testDescription: String
     /// The spec in a request, as JSON.
     let request: String
-    /// Its encoding on the wire and on disk, in base 64.
+    /// The spec's encoding on the wire and on disk, in base 64.
     let wire: String
     /// The spec as the API shows it, with sorted keys.
     let shown: String
     /// What `client status` prints.
     let line: String
 
-    /// Together these set every option; some options exclude each other.
+    /// Samples that together set every task option; no single one can, as some options conflict.
     ///
     /// They were recorded from released code, so never change one. Add a sample for a new option.
     static let all = [

@@ -7,7 +7,7 @@ import Testing
 @testable import Client
 @testable import Submission
 
-/// `--gpus` and `--resource` set the same counts.
+/// Tests that `--gpus` and `--resource` both set a task's named resources.
 @Suite struct ResourceOptionTests {
     private func spec(_ flags: String) throws -> TaskSpec {
         try RunCommand.parse(flags.split(separator: " ").map(String.init) + ["true"]).request()

@@ -12,7 +12,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// What `--here` takes from the interpreters and the shell, so that a task sees what the shell sees.
+/// Tests that `--here` gives a task the same packages and settings as the user's local shell.
 @Suite(
     .sharesCore, .timeLimit(.minutes(30)),
     .enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"))

@@ -22,7 +22,7 @@ final class ScratchFolder: Sendable {
         try Data(text.utf8).write(to: file)
     }
 
-    /// The regular files below it, with their content.
+    /// The regular files below the folder, with their content.
     var files: [String: String] {
         let names = (try? FileManager.default.subpathsOfDirectory(atPath: path)) ?? []
         return names.reduce(into: [:]) {

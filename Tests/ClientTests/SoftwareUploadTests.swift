@@ -14,7 +14,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// Sending installed folders to a node that answers as the test says, and showing them.
+/// Tests uploading installed folders to a fake node, and how the client displays them.
 @Suite(
     .sharesCore, .enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"),
     .timeLimit(.minutes(30)))

@@ -9,7 +9,7 @@ import Testing
 @testable import JobRuntime
 @testable import Slurm
 
-/// The rules of a job's steps that need no process.
+/// Tests the logic of Slurm job steps, without starting any process.
 @Suite struct StepTests {
     private let now = ContinuousClock.now
 

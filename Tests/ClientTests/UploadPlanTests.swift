@@ -13,7 +13,7 @@ import TreeFixtures
 @testable import Submission
 @testable import Workspace
 
-/// What the flags of `client run` send, and under which names.
+/// Tests which files the flags of `client run` upload, and to which paths.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct UploadPlanTests {
     private let folder: ScratchFolder
 

@@ -72,7 +72,7 @@ import Testing
         #expect(expression.latest(atOrBefore: before) == nil)
     }
 
-    /// The last rule of a TZif file, and the month and the day on which its clocks go back in 2027.
+    /// Each row has a POSIX time zone rule, and the month and day when its clocks go back in 2027.
     @Test(arguments: [
         ("CET-1CEST,M3.5.0,M10.5.0/3", 10, 31), ("EST5EDT,M3.2.0,M11.1.0", 11, 7),
         ("<+1030>-10:30<+11>-11,M10.1.0,M4.1.0", 4, 4),
@@ -98,13 +98,13 @@ import Testing
     }
 
     private static func zone(_ rule: String) throws -> ZoneRules {
-        // A header, and a block with one type and no transition.
+        // A TZif header, and a data block with one local time type and no transitions.
         var block = Array("TZif2".utf8) + [UInt8](repeating: 0, count: 45)
         block[39] = 1
         return try ZoneRules(tzif: block + block + "\n\(rule)\n".utf8)
     }
 
-    /// The last rule of a TZif file, a local time, and when that is due in UTC.
+    /// Each row has a POSIX time zone rule, a local time, and the UTC time at which it is due.
     @Test(arguments: [
         ("CET-1CEST,M3.5.0,M10.5.0/3", [3, 28, 1, 59], "2027-03-28T00:59"),
         ("CET-1CEST,M3.5.0,M10.5.0/3", [3, 28, 2, 30], "2027-03-28T01:00"),

@@ -13,7 +13,7 @@ import Testing
 @Suite struct DataSetTests {
     private let one = FileCluster.tree(1)
     private let two = FileCluster.tree(2)
-    /// Longer than a tree that nothing names stays.
+    /// A wait, in seconds, after which nodes have deleted any unreferenced tree.
     private let graceSeconds = 100
 
     private func message(_ reply: NodeReply?) -> String? {
@@ -92,7 +92,8 @@ import Testing
         cluster.put(one, as: "set", on: 2, by: "ben")
         cluster.pass(1)
         cluster.put(two, as: "set", on: 0)
-        // The seven days must not run out before anybody can see the conflict.
+        // The losing version is kept for seven days, counted only from the partition's end, when
+        // users can first see the conflict.
         skip(days: 9, in: cluster)
         cluster.mend()
         cluster.pass(graceSeconds)
@@ -101,7 +102,7 @@ import Testing
             #expect(kept.map(\.tree) == [two, one] && kept.map(\.ending) == [nil, .displaced])
         }
         #expect(cluster.holders(of: one).count == 2)
-        // The owner of the name cannot remove the other user's files.
+        // The data set's owner cannot remove the conflicting version that ben uploaded.
         cluster.change("set", .remove(version: nil))
         #expect(try cluster.keptData().map(\.tree) == [one])
     }

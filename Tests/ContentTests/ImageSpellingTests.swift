@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Names that mean the same image, and names by digest.
+/// Tests different spellings of the same image name, and references by digest.
 @Suite struct ImageSpellingTests {
     private static let digest = ImageBench.digest([9])
 

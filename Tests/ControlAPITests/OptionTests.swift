@@ -3,7 +3,7 @@ import Foundation
 import Model
 import Testing
 
-/// Options of a task's container as the API takes them.
+/// Tests how the API parses and validates a task's container options.
 @Suite struct OptionTests {
     private func options(_ fields: String) throws -> ContainerOptions {
         let json = #"{"command":["x"],\#(fields)}"#
@@ -41,7 +41,7 @@ import Testing
 
     struct Row: CustomTestStringConvertible, Sendable {
         let fields: String
-        /// What the error must name.
+        /// Text that the error message must contain.
         let word: String
         var testDescription: String { fields }
     }

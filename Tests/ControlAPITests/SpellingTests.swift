@@ -50,7 +50,7 @@ import Testing
 @Suite struct ClockZoneTests {
     private let now = WallTime(milliseconds: 1_000_000_000)
     private let tokyo = ClockZone { _ in 9 * 3_600 }
-    /// Summer time from 2026-03-29T01:00Z to 2026-10-25T01:00Z.
+    /// Berlin's time zone, with summer time from 2026-03-29T01:00Z to 2026-10-25T01:00Z.
     private let berlin = ClockZone { (1_774_746_000..<1_792_890_000).contains($0) ? 7_200 : 3_600 }
 
     @Test(arguments: [

@@ -11,7 +11,7 @@ import Testing
 
 @testable import Daemon
 
-/// Tokens and connections over TLS; `AccessTableTests` has what each role may do.
+/// Tests API tokens and TLS connections; `AccessTableTests` covers each role's permissions.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct APIAccessTests {
     private static func path(_ route: APIRoute) -> String {

@@ -99,8 +99,8 @@ import Testing
         defer { close(watch) }
         #expect(inotify_add_watch(watch, folder, UInt32(IN_MOVED_TO | IN_OPEN)) >= 0)
         try service.revoke(record.name)
-        // inotify can't see an fsync, so take the opening of the directory as its sign. It must
-        // come after the rename.
+        // inotify can't report an fsync, so watch for the directory being opened instead, which
+        // must happen after the rename.
         var steps: [String] = []
         var buffer = [UInt8](repeating: 0, count: 4_096)
         let count = read(watch, &buffer, buffer.count)

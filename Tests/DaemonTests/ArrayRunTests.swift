@@ -13,14 +13,14 @@ import TreeFixtures
 
 @testable import Daemon
 
-/// The routes for chunks and members, with real containers.
+/// Tests the API routes for chunks and array members, with real containers.
 @Suite(.sharesCore, .timeLimit(.minutes(30)), .needsContainers)
 struct ArrayRunTests {
     private func run(_ body: @escaping @Sendable (TestAPI) async throws -> Void) async throws {
         try await TestAPI.run(profile: .lan, runsTasks: true, body)
     }
 
-    /// Each frame as a word: a member's output, its exit code, or a chunk's end.
+    /// Summarizes each log frame as text: an array member's output or exit code, or a chunk's end.
     private func words(_ frames: [LogFrame]) -> [String] {
         frames.compactMap { frame in
             let member = frame.member.map { "\($0)" } ?? ""

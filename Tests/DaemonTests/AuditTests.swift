@@ -12,7 +12,7 @@ import Testing
 
 /// The audit log, and the routes that report by submitter.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct AuditTests {
-    /// A log at the default level that keeps its audit lines.
+    /// Captures the daemon's log at the default level, so that tests can read its audit lines.
     private final class Capture: TextOutputStream, Sendable {
         private let text = Mutex("")
 

@@ -212,7 +212,7 @@ import Testing
         defer { try? FileManager.default.removeItem(atPath: folder) }
         let path = "\(folder)/s.sqlite"
         let store = try DurableStore(path: path, done: { _ in })
-        // Each write atomically sets a key in two spaces, and a counter.
+        // Each write atomically sets a task row, a Raft log row and a counter.
         var confirmed: [(logSize: Int, count: Int)] = [(0, 0)]
         for number in 1...12 {
             store.submit(

@@ -128,8 +128,9 @@ import TreeFixtures
             }
             try await eventually("all are closed") { !channels.contains(where: \.isActive) }
             let path = "/v1/blobs/\(BlobDigest(hashing: [0]))"
-            // Retry, since on a busy machine this upload may time out as stalled too. Retrying
-            // hides no leaked slot: an upload that finds no slot gets an error reply.
+            // Retry, since on a busy machine this upload may also time out as stalled. A leaked
+            // upload slot is still detected, because it causes an error reply, which is not
+            // retried.
             var status: UInt?
             try await eventually("an upload is answered") {
                 status = try? await send(.PUT, path, [0], to: api).status

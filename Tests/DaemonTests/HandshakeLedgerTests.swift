@@ -4,7 +4,7 @@ import Testing
 
 @testable import NodeIO
 
-/// Admission and eviction of handshakes, without sockets.
+/// Tests which pending TLS handshakes are accepted, refused or displaced, without sockets.
 @Suite struct HandshakeLedgerTests {
     private static let now = Instant(nanoseconds: 1_000_000_000)
 

@@ -65,7 +65,7 @@ import Testing
     }
 }
 
-/// A service with a store in a directory of its own.
+/// An `ImageService` whose store is in a temporary directory.
 private final class ImageServiceFixture: Sendable {
     let service: ImageService
     private let folder: String

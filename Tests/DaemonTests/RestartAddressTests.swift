@@ -4,7 +4,7 @@ import Testing
 
 @testable import Daemon
 
-/// Which address a member takes after a restart, given the machine's current addresses.
+/// Tests which of its machine's current addresses a node chooses after a restart.
 @Suite struct RestartAddressTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String

@@ -6,7 +6,7 @@ import Testing
 
 @testable import NodeIO
 
-/// An eavesdropper between two nodes.
+/// Tests that an eavesdropper cannot read the TCP stream between two nodes.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct StreamCaptureTests {
     @Test func `nothing of a frame can be read on the wire`() async throws {

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Daemon
 
-/// Which holder a relayed blob is read from.
+/// Tests which peer a node reads from when it relays a blob that it does not store.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TreeRelayTests {
     @Test func `a holder is remembered until it fails, and then the next one is asked`()
         async throws

@@ -135,8 +135,8 @@ actor ArrayLoad {
             default: break
             }
         }
-        // A move by a drain's deadline sends SIGTERM, so the task logs `stopped` first. After a
-        // node loss the guard kills the task, so its last entry is `start`.
+        // When a drain's deadline moves the task, it gets SIGTERM and logs `stopped`. After a node
+        // loss the guard kills it, so its last entry on that node is `start`.
         let history = lines.filter { $0.task == longArray + "_1" }
         let moves = zip(history, history.dropFirst()).filter {
             $1.event == "start" && $0.node != $1.node

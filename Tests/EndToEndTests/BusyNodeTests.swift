@@ -6,7 +6,7 @@ import NIOHTTP1
 import TestSupport
 import Testing
 
-/// The measures that let a node keep its lease while its tasks saturate the machine.
+/// Tests the safeguards that let a node keep its lease while its tasks saturate the machine.
 ///
 /// These tests create no real load, so others can run beside them. `Scripts/trials/load` does load
 /// a machine.

@@ -40,7 +40,8 @@ struct CompatibilityTests {
             let stored = try String(contentsOfFile: path("runs.jsonl", release), encoding: .utf8)
             let runs = directory.appendingPathComponent("runs.jsonl")
             try Data(stored.utf8).write(to: runs)
-            // The simulator refuses a file with a line that it cannot read.
+            // The simulator fails on any unreadable line, so success shows that it read the old
+            // runs.
             let result = try await Program.run(
                 "simulate", ["study", path("study.yaml", release), "--out", directory.path])
             #expect(result.code == 0, "\(result.errors)")

@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-/// `run --at` as a user types it.
+/// Tests `client run --at` against real daemons.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct DelayedStartTests {
     @Test func `tasks wait for their start time`() async throws {

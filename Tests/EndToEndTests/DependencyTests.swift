@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-/// Dependencies as a user types them.
+/// Tests task dependencies through the client's commands, against real daemons.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct DependencyTests {
     @Test func `tasks wait for their parents and get their files`() async throws {

@@ -23,8 +23,7 @@ import Testing
         #expect(lines.contains("Delegate=yes"))
     }
 
-    /// Without this order, a volume on a network file system would be an empty directory after
-    /// boot.
+    /// If the daemon started first, a volume on a network file system would be an empty directory.
     @Test func `the daemon starts after the network's file systems`() throws {
         let after = try unit().split(separator: "\n").filter { $0.hasPrefix("After=") }
             .flatMap { $0.dropFirst("After=".count).split(separator: " ") }
@@ -67,7 +66,8 @@ import Testing
         #expect(try unit().contains("\nLimitMEMLOCK=8M:infinity\n"))
     }
 
-    /// The CDI service is ordered like NVIDIA's unit in toolkit 1.19.0.
+    /// The test's service that generates GPU (CDI) specs has the systemd ordering of NVIDIA's unit
+    /// in toolkit 1.19.0.
     ///
     /// The second argument adds an ordering cycle, to show that the check would detect one.
     @Test(

@@ -133,7 +133,7 @@ struct ExecSessionTests {
             let seconds = Int.random(in: 100_000_000...999_999_999)
             let script = "setsid sleep \(seconds) & echo ready; sleep \(seconds)"
             let errors = cluster.folder.appendingPathComponent("errors")
-            // The client is killed.
+            // Killing the client during an exec must end all of the exec's processes.
             for node in cluster.nodes {
                 let result = try await Program.watchClient(
                     ["exec", id, "sh", "-c", script], of: node, errors: errors

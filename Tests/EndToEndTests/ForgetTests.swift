@@ -25,7 +25,7 @@ struct ForgetTests {
             let holder = cluster.nodes[index]
             let asker = cluster.nodes[(index + 1) % 3]
 
-            // Ask while the node is still alive.
+            // `nodes forget` is refused while the node is still alive.
             let early = try await asker.client("nodes", "forget", holder.name)
             #expect(early.code == 1)
             #expect(

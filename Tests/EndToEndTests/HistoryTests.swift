@@ -24,7 +24,8 @@ struct HistoryTests {
     {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
-            // No node has this label, so these end without a container.
+            // No node has this label, so tasks submitted with these arguments never start a
+            // container.
             let queued = ["run", "-d", "--constraint", "no=node", "--name", "old", "true"]
             var ids = try await lines(["run", "-d", "--name", "server", "sleep", "300"], node)
             for _ in 0..<21 { ids += try await lines(queued, node) }

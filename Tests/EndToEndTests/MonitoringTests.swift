@@ -92,8 +92,8 @@ import Testing
             let waited = try await total("queue_wait_seconds_sum")
             #expect(abs(waited - max((times[1] - max(times[0], times[2])).seconds, 0)) < 0.002)
 
-            // Add an array of two chunks, and a task with two attempts. Each chunk counts as a
-            // queue wait, but of the attempts only the first does.
+            // Add an array of two chunks, and a task with two attempts. The queue wait metric
+            // counts each chunk, but only a task's first attempt.
             _ = try await node.client(
                 "wait", run("--array", "1-4", "--chunk", "2", "true"),
                 run("--restart", "on-failure:1", "false"))

@@ -88,8 +88,8 @@ private struct Day {
     /// them.
     mutating func loseNodeOfLongTask() async throws -> String {
         let holder = try await load.nodeOfLongTask()
-        // Never kill the dashboard's node. The long task is there only if another node lost its
-        // lease, and then the second node is killed instead.
+        // Never kill the dashboard's node. If the long task has moved there, because another node
+        // lost its lease, kill the second node instead.
         let name = holder == cluster.nodes[0].name ? cluster.nodes[1].name : holder
         try await node(name).kill()
         states[name] = "dead"

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Schedules as a user types them.
+/// Tests the `client schedule` commands against real daemons.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ScheduleTests {
     @Test func `a schedule is managed through any node, and outlives the node that accepted it`()
@@ -134,8 +134,8 @@ struct ScheduleTests {
 }
 
 extension String {
-    /// This script with the helper `shows COMMAND [NAME] PATTERN`, which searches a command's
-    /// output.
+    /// This script, preceded by the shell function `shows COMMAND [NAME] PATTERN`, which searches a
+    /// command's output.
     fileprivate var withShows: String {
         #"shows() { client schedule $1 ${3:+$2} | grep -e "${3:-$2}"; }"# + "\n" + self
     }

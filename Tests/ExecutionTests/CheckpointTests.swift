@@ -86,8 +86,8 @@ import Testing
         #expect(try cluster.status(task, at: other).checkpointWarning == nil)
     }
 
-    /// A needless warning would make clients download each rank's stale folder instead of the
-    /// merged checkpoint.
+    /// A leftover warning about a periodic checkpoint would make clients download each rank's stale
+    /// folder instead of the merged checkpoint.
     @Test(arguments: [true, false])
     func `a complete task has a warning only if its final checkpoint failed`(fails: Bool) throws {
         let (cluster, attempt, other) = try running()

@@ -86,8 +86,7 @@ import Testing
         #expect(rig.node.task(EndTimeTests.task)?.state == .canceled)
     }
 
-    /// Using the current time could be wrong, since another node may have run the task in the
-    /// meantime.
+    /// The time of discovery is no substitute: another node may have run the task before then.
     @Test func `an attempt whose container has vanished has no end time`() throws {
         var rig = try NodeRig()
         _ = try start(.wait, in: &rig)

@@ -38,7 +38,8 @@ import Testing
         return id
     }
 
-    /// A restarted daemon would treat a running container without a stored attempt as an orphan.
+    /// If the program started first, a restarted daemon could find its container without a stored
+    /// attempt, and treat it as an orphan.
     @Test(arguments: [false, true])
     func `a program starts only once its attempt is on disk`(isRefused: Bool) throws {
         // This policy leaves some time between submission and claim.

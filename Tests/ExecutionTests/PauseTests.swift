@@ -90,8 +90,8 @@ import Testing
         #expect(cluster[attempt.node].guardDeadline > cluster.now)
     }
 
-    /// The pending thaw could still be carried out, and a later guard deadline would then let the
-    /// dropped attempt run.
+    /// The guard could still thaw the container, and a later deadline would then let the dropped
+    /// attempt run.
     @Test(arguments: [nil, NodeMutation.trustsThawingContainers])
     func `the guard gets no new deadline while a dropped attempt's thaw is unanswered`(
         mutation: NodeMutation?

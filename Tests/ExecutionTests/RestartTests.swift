@@ -240,8 +240,8 @@ import Testing
         #expect(rig.creates(of: ids[3]).count == 1)
     }
 
-    /// The idle node normally asks for a task first, so it could reclaim and fail the task after
-    /// every backoff.
+    /// The idle node cannot create containers but normally asks first, so it could reclaim and fail
+    /// the task after every backoff.
     @Test(.slow, arguments: [RestartPolicy.onNodeLoss, .never])
     func `a task that fails on an idle node goes to a busy one`(restart: RestartPolicy) throws {
         var pair = try JoiningPair.working { index, configuration in

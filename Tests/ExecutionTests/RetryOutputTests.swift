@@ -11,7 +11,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A retry's outputs include those of the members that were complete before it.
+/// The outputs of a retried array include those of the array members that had already completed.
 @Suite struct RetryOutputTests {
     private let original = FileCluster.task(1)
     private let retry = FileCluster.task(2)

@@ -84,8 +84,7 @@ import Testing
         let named = try start(large, 2, on: &rig)
         kill(id, because: .displaced, using: bytes, on: &rig)
         rig.run(for: .seconds(10))
-        // A small task still starts, because the node is not yet keeping room for the displaced
-        // task.
+        // A small task still starts, because the node does not yet keep room for the killed task.
         let small = try start(uncapped(), 3, on: &rig)
         rig.run(for: .seconds(120))
         #expect(rig.node.task(Self.task(1))?.state == .queued)

@@ -5,7 +5,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-/// Following a growing file costs what it has grown by, and gives its exact content.
+/// Tests that syncing a growing file transfers only the appended bytes, and yields an exact copy.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct GrowingFileTests {
     private let scratch: Scratch
     private let blobs = MemoryBlobs()
@@ -33,7 +33,7 @@ import TreeFixtures
         try round("true")
     }
 
-    /// Changes the file and brings it home; returns how much was packed and how much was fetched.
+    /// Runs `script` on the task's file and syncs it back; returns the bytes packed and fetched.
     @discardableResult
     private func round(_ script: String) throws -> (packed: UInt64, fetched: Int) {
         try scratch.shell("cd task; \(script); touch -d @1000 log")
@@ -60,7 +60,8 @@ import TreeFixtures
     @Test func `a new line is all that is read and sent, however many came before`() throws {
         let inode = try scratch.shell("stat -c %i home/log")
         let costs = try (0..<150).map { try round("echo line \($0) >>log") }
-        // Now and then the short pieces at the end are joined; the first time with the file's former end.
+        // Allow two costlier syncs, in which the packer merges the file's short trailing extents.
+        // The first merge also includes the original file's last extent.
         #expect(costs.count { $0.packed > 100 || $0.fetched > 8_000 } <= 2)
         #expect(try scratch.shell("stat -c %i home/log") == inode)
     }

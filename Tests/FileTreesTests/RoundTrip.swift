@@ -58,8 +58,8 @@ final class RoundTrip {
         after history: MergeHistory? = nil, isWhole: Bool = false,
         _ adjust: (inout MergeOptions) throws -> Void = { _ in }
     ) throws {
-        // Wait a clock tick: a merge does not record the origin of a file that it downloads in the
-        // same tick in which the file was written.
+        // Wait a clock tick: if a file is written and downloaded within one tick, the merge does
+        // not record which task it came from.
         scratch.settle()
         let outputs = try store.pack(scratch["node/work"]) {
             $0.selection = .changed(baseline: scratch["baseline"])
@@ -121,7 +121,7 @@ final class RoundTrip {
 }
 
 extension Scratch {
-    /// The summary without `.magpie` and ignore files.
+    /// Lists a folder's entries and their contents on one line, without `.magpie` and `.gitignore`.
     func visibleSummary(_ folder: String) throws -> String {
         try summary(folder).split(separator: " ")
             .filter { !$0.hasPrefix(".magpie") && !$0.hasPrefix(".gitignore") }

@@ -5,7 +5,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-/// The uploads of data sets, and the limits that they raise.
+/// Tests uploads of data sets, including their higher size limits.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct SharedUploadTests {
     private let scratch: Scratch
     private let store = TestStore()
@@ -29,7 +29,7 @@ import TreeFixtures
         return options
     }
 
-    /// Packs as `data put` does; `meanwhile` runs between the look at the files and the upload.
+    /// Packs as `data put` does; `meanwhile` runs after the files are scanned, before the upload.
     private func put(
         _ adjust: (inout PackOptions) -> Void = { _ in }, meanwhile: () throws -> Void = {}
     ) throws -> (result: PackResult, plan: SharedUploadPlan) {

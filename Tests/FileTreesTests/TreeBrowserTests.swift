@@ -7,7 +7,7 @@ import TreeFixtures
 @testable import FileTrees
 
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct TreeBrowserTests {
-    /// Folders and files that span many pages: `a/` has 4,000 files, and `big` has 3,000 extents.
+    /// A tree with many manifest pages: `a/` has 4,000 files, and the file `big` has 3,000 extents.
     private func sample() throws -> (root: BlobDigest, blobs: MemoryBlobs) {
         let blobs = MemoryBlobs()
         let outlet = BlobOutlet(blobs)

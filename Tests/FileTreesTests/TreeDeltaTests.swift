@@ -5,7 +5,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-/// Passes over a tree that decode only the pages that have changed.
+/// Tests that comparing and validating trees decodes only the manifest pages that have changed.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct TreeDeltaTests {
     /// Blobs with a page cache, and a count of the reads.
     private final class Store: BlobSource {
@@ -44,14 +44,14 @@ import TreeFixtures
     private func file(_ path: TreePath, version: Int = 0, pieces: Int = 1) -> [ManifestRecord] {
         [.entry(TreeEntry(path: path, kind: .file, mode: 0o644, modifiedNanoseconds: 0))]
             + (1...pieces).map {
-                // Only the last piece depends on the version.
+                // Only the file's last extent depends on `version`.
                 let name = "\(path) \($0) \($0 == pieces ? version : 0)"
                 let blob = BlobDigest(hashing: Array(name.utf8))
                 return .extent(Extent(blob: blob, blobSizeBytes: 9, offset: 0, length: 9))
             }
     }
 
-    /// Folders that span pages, and files that do.
+    /// A sample tree in which folders, and some single files, span several manifest pages.
     private func project() throws -> Content {
         var content: Content = [:]
         for number in 0..<4_000 {
@@ -70,7 +70,7 @@ import TreeFixtures
         return try TreeDelta(from: saved, to: new, in: store)
     }
 
-    /// What an overlay of the layer shows.
+    /// The content that an overlay mount would show with `delta` as a layer on top of `old`.
     private func applying(_ delta: TreeDelta, to old: Content) throws -> Content {
         var (layer, isWritten) = (Content(), delta.isWritten[...])
         var current: TreePath?
@@ -151,7 +151,8 @@ import TreeFixtures
         case 1: pages.swapAt(index - 1, index)
         default: pages.insert(pages[index], at: index)
         }
-        // State the true totals, so that only the order can be wrong.
+        // Give the manifest the correct size and entry count, so that only its page order is
+        // invalid.
         var size = TreeProgress()
         for page in pages {
             let summary = try PageSummary(

@@ -37,7 +37,7 @@ import Testing
         try network.bootstrap()
         try network.join(1, by: network.token())
         network.run(for: .seconds(2))
-        // Node 0 issues the token, and node 1 admits; the first seed does not exist.
+        // Node 0 issues the token, and node 1 is the sponsor; the first seed, 4, is not running.
         try network.join(2, by: network.token(), seeds: [4, 1])
         network.run(for: .seconds(8))
         try network.join(3, by: network.token(from: 2), seeds: [2])

@@ -72,8 +72,9 @@ import Testing
         #expect(network.recorded?.isEmpty == true)
     }
 
-    /// Late confirmations shorten the suspicion timeout so that its deadline is already past, which
-    /// the node must not mistake for having stalled.
+    /// Late confirmations can move a suspicion's deadline into the past.
+    ///
+    /// The node must not conclude from the overdue timer that its own process has stalled.
     @Test func `a suspicion that others confirm late does not count as a stall`() throws {
         let network = try network(of: 6, seed: 1)
         var membership = try #require(network.machines[0].membership)

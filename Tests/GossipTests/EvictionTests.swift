@@ -131,7 +131,7 @@ import Testing
         throws
     {
         let network = try network()
-        // Neither machine 4 nor the thief learns of the eviction.
+        // Cut off the evicted machine 3, with 4 and 6, so that they do not learn of the eviction.
         let outside: Set = [3, 4, 6]
         network.isOpen = { from, to, _ in outside.contains(from) == outside.contains(to) }
         let token = try network.token(from: 3)
@@ -159,9 +159,9 @@ import Testing
         isHeardOf: Bool
     ) throws {
         let network = try network()
-        // An eviction spares only the nodes that its target had sponsored when it was requested.
-        // Node 5 joins too late for that: either while the lock commits the eviction, or afterwards
-        // through the target, which has not learned of it.
+        // Of the nodes that the evicted node sponsored, only those admitted before the eviction
+        // request stay members. Node 5 joins too late: while the lock commits the eviction, or
+        // afterwards through the evicted node, which has not learned of it.
         let token = try network.token(from: 3)
         if !isHeardOf {
             network.isOpen = { from, to, _ in [3, 5].contains(from) == [3, 5].contains(to) }

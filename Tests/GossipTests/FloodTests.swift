@@ -62,7 +62,7 @@ import Testing
         var forged = network.packet(
             garbage, by: network.machines[1].key, boot: boot, counter: 1 << 40, to: 0,
             via: .datagram)
-        // The last byte of the encryption tag.
+        // Corrupt the last byte of the encryption tag.
         forged[forged.count - Signature.sizeBytes - 1] ^= 1
         let before = scheme.verified
         for number in 0..<(GossipConfiguration.undecryptablePerSecondMax + excess) {

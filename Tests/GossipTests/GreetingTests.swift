@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// A greeting is the first probe between two members that have no news for each other.
+/// Tests greetings: first probes between two nodes that have no rumours to exchange.
 @Suite struct GreetingTests {
     /// A quiet cluster, and two of its members that have not exchanged a packet yet.
     private struct Stage {

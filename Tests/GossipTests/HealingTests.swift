@@ -23,8 +23,9 @@ import Testing
         }
     }
 
-    /// An unhealthy node waits up to nine seconds for a reply that was lost during the cut, and
-    /// this wait must not delay the healing.
+    /// A node whose probes keep failing waits up to nine seconds for a reply.
+    ///
+    /// Waiting for a reply that was lost in the partition must not delay the recovery.
     @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
     func `after a one-way cut a node sees all others within two seconds`(seed: UInt64) throws {
         for isDeaf in [true, false] {
@@ -76,8 +77,8 @@ import Testing
         for number in rest { #expect(network.state(of: 1, at: number) == .left) }
     }
 
-    /// The peers chose their current probe order while they considered the node dead, so the order
-    /// left it out.
+    /// The peers shuffled their probe order while they considered the node dead, so they must add
+    /// it back when it returns.
     @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
     func `a returned node's next failure is detected as quickly as any`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 20)

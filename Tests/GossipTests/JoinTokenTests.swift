@@ -106,7 +106,7 @@ import Testing
     @Test func `a joiner that retries does not need a second use of its token`() throws {
         let network = try network(of: 4)
         let token = try network.token(from: 1, uses: 1)
-        // The answers get lost.
+        // Drop all replies to the joiner, so that it retries.
         network.isOpen = { _, to, _ in to != 3 }
         try network.join(3, by: token, seeds: [0, 1])
         network.run(for: .seconds(3))
@@ -152,7 +152,7 @@ import Testing
         for _ in 0..<17 {
             names.append(try membership.issueToken(lifetime: .seconds(60), at: network.now).name)
         }
-        // Of seventeen names, at least two begin with the same hex digit.
+        // Of seventeen token names, at least two begin with the same hex digit.
         let firsts = Dictionary(grouping: names) { $0.prefix(1) }
         let shared = try #require(firsts.values.first { $0.count > 1 }?.first)
         #expect(throws: TokenFailure.ambiguous) {

@@ -75,8 +75,8 @@ import Testing
         #expect((asksForHelp ? 7...20 : 1...1).contains(sent))
     }
 
-    /// A node that is more than eight seconds behind sees every answer expire, so it would repeat
-    /// its challenges for ever.
+    /// A node that handles packets over eight seconds late finds every answer expired, and would
+    /// otherwise challenge its peers forever.
     @Test func `an expired answer to a challenge causes no new challenge`() throws {
         let network = VirtualNetwork(seed: 1, count: 3)
         try network.startFormed()

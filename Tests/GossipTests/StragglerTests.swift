@@ -16,8 +16,9 @@ import Testing
         return network
     }
 
-    /// With these seeds, gossip brings one member only one of the two confirmations, which alone
-    /// would delay its detection by 7.6 s.
+    /// With these seeds, one node misses one of a suspicion's two confirmations in gossip.
+    ///
+    /// Without help from its peers, it would detect the death 7.6 s late.
     @Test(.slow, arguments: [(540, 0), (18, 0.1), (88, 0.1)] as [(UInt64, Double)])
     func `helpers supply a confirmation that a member missed`(seed: UInt64, loss: Double) throws {
         let network = VirtualNetwork(seed: seed, count: 20)

@@ -132,8 +132,8 @@ import Testing
 
     // MARK: Members of the first release
 
-    /// Nodes of the first release read a quorum as a list of three accusations, and gossip and
-    /// probe for each.
+    /// Nodes of the first release must decode a confirmed suspicion (a quorum) as three separate
+    /// accusations; they gossip and probe for each.
     @Test func `a quorum is written as the first release writes three accusations`() throws {
         let network = try quietNetwork(of: 10)
         network.kill(1)

@@ -62,8 +62,8 @@ import Testing
         #expect(LockConfiguration.isWorthCutting(least, sizeBytes: 0, tableSizeBytes: 0))
     }
 
-    /// Such a backlog builds up when a member's full disk delays collection, so that all ended
-    /// tasks become collectable at once.
+    /// The backlog can overflow when a node's full disk delays collection, so that all ended tasks
+    /// become collectable at once.
     @Test(.slow, arguments: [0, 1])
     func `a leader whose backlog of collected tasks overflows asks for them again`(excess: Int) {
         let bench = LockBench(seed: 62)

@@ -91,7 +91,8 @@ import Testing
         #expect(driver.table.clients.count == LockTable.clientsMax)
         _ = driver.replay(request(1 << 40, boot: 1, 1))
         #expect(driver.table.clients.count == LockTable.clientsMax)
-        // The oldest client is kept because it has a session, so the second oldest was dropped.
+        // The lock remembers the oldest requester, which has a session, and forgets the second
+        // oldest.
         #expect(driver.table.clients[first] != nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 1))] == nil)
         #expect(driver.table.clients[NodeID(Wide128(high: 1, low: 2))] != nil)
@@ -214,9 +215,9 @@ import Testing
         }
     }
 
-    /// A member that this node's log lists as a non-voter may have become leader since.
+    /// A peer that the starting node's outdated log lists as a non-voter may now be the leader.
     ///
-    /// The node accepts that only once two members have reported it.
+    /// The starting node believes that only once two nodes have reported it.
     @Test func `a starting node accepts a later leader only if another member confirms it`() {
         func watermark(by signer: Int, _ signature: [UInt8] = LockBench.signature) -> [UInt8] {
             let mark = FencingToken(generation: 1, index: 1_000)
@@ -240,7 +241,7 @@ import Testing
         #expect(bench.machines[2]?.node?.rollback.relayedSigners == [LockBench.id(6)])
         bench.step(2, .received(watermark(by: 5), from: LockBench.id(4)))
         #expect(laterLeaders() == [LockBench.id(5)])
-        // One lease after the start, only the voters' watermarks count.
+        // One lease length after its start, the node trusts only voters' commit watermarks.
         bench.run(for: .seconds(6))
         #expect(laterLeaders() == [])
         #expect(bench.machines[2]?.node?.rollback.relayedSigners == [])
@@ -260,7 +261,7 @@ import Testing
             bench.step(4, .watermarkChecked(other))
         }
         #expect(bench.machines[4]?.node?.rollback.watermark == known)
-        // The watermark survives a restart.
+        // The commit watermark (the known lower bound on the commit index) survives a restart.
         bench.crash(4, survivors: .max)
         bench.start(4)
         #expect(bench.machines[4]?.node?.rollback.watermark == known)

@@ -8,7 +8,7 @@ import Testing
 /// Scripted lease scenarios; `Docs/Internals/Safety.md` names the rule that each one tests.
 @Suite struct LeaseScheduleTests {
     private static let task = LockBench.task(1)
-    /// The profile's lease length, followed by the lengths that the holder and the leader use.
+    /// The `local` profile's lease length, from which the holder's and the leader's are derived.
     private static let lease = LockConfiguration(profile: .local).leaseLength
     private static let holderLease = LockConfiguration.holderLease(lease)
     private static let leaderLease = LockConfiguration.leaderLease(lease)
@@ -243,7 +243,7 @@ import Testing
         #expect(waited >= LeaseScheduleTests.leaderLease * 0.99)
         #expect(waited <= LeaseScheduleTests.leaderLease + .seconds(1))
         #expect(bench.record.violations.isEmpty)
-        // Only now can another node claim the task.
+        // Another node can claim the task now that the dead holder's session has expired.
         bench.acquire(leader(of: bench), [1])
         bench.run(for: .milliseconds(200))
         #expect(bench.record.grants == 2)
@@ -337,8 +337,8 @@ import Testing
         bench.isolate(4)
         bench.run(for: .seconds(15))
         #expect(bench.record.gone.count == 1)
-        // With this much drift, a fast leader breaks safety. That is why the lock assumes bounded
-        // drift.
+        // At this drift, a leader with a fast clock breaks safety, which is why the lock assumes
+        // bounded clock drift.
         #expect(bench.record.violations.isEmpty == (drift.leader < 0))
     }
 }

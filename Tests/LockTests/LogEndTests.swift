@@ -70,7 +70,8 @@ import Testing
         bench.run(for: bench.configuration.leaseLength)
         #expect(leader(of: bench) == 0)
         #expect(bench.run(atMost: .seconds(4)) { leader(of: bench) != 0 })
-        // The report does not prove that the others' disks were rolled back.
+        // Voter 3's report of a longer log must not make the others consider their disks rolled
+        // back.
         #expect(bench.record.behind.isEmpty)
     }
 
@@ -83,7 +84,7 @@ import Testing
         func isOutdone() -> Bool? { bench.machines[2]?.node?.isOutdone }
         tell(2, LogEndTests.far, by: 9, in: bench)
         #expect(isOutdone() == false)
-        // Machine 5 is a member and may have become a voter meanwhile, so its report counts.
+        // Machine 5 may have become a voter meanwhile, so its report of a longer log counts.
         tell(2, LogEndTests.far, by: 5, in: bench)
         #expect(isOutdone() == true)
         bench.run(for: .seconds(6))

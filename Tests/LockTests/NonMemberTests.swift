@@ -70,7 +70,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// Such a node's log may be out of date, so a sender that it lists as a non-voter may be the
+    /// A leaderless node's log may be outdated, so a sender that it lists as a non-voter may be the
     /// current leader.
     @Test func `a node without a leader accepts non-voters, but not a jump to the last term`() {
         let bench = LockBench(seed: 62)

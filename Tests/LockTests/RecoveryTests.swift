@@ -229,7 +229,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// A node in the last possible generation could never force a new quorum.
+    /// A node at the highest generation number could never force a new quorum, which raises it.
     @Test func `no message can move a node to the last generation`() {
         let bench = LockBench(seed: 56)
         bench.bootstrap(3)
@@ -281,7 +281,7 @@ import Testing
         for voter in [1, 2] { bench.crash(voter) }
         bench.lostLogs = [1, 2]
         for voter in [1, 2] { bench.start(voter) }
-        // The wait starts only when the third voter's lease ends, so one timeout is not enough.
+        // `idleVoterTimeout` counts from the end of voter 3's lease, so recovery is still refused.
         bench.run(for: QuorumRecovery.idleVoterTimeout)
         #expect(refusal(3, in: bench) == .voters(inReach: 3, of: 3))
         #expect(refusal(1, in: bench) == .lostLog)

@@ -149,7 +149,7 @@ extension RuleSchedules {
         }
         var problems = bench.record.violations
         if bench.record.claimsElsewhere[104] != 1 { problems.append("the copy was not told") }
-        // The duplicate has been stopped by now, and the holder returns to its claim.
+        // Stop the duplicate and heal the partition; the holder must still have its claim.
         bench.crash(104)
         bench.mailboxes = [:]
         bench.heal()

@@ -73,8 +73,8 @@ extension RuleSchedules {
         let bench = bench(4, claimer: 4)
         bench.areMachinesAlike = true
         guard let machine = bench.machines[4] else { return ["no machine"] }
-        // Wait until just before the next renewal, when the leader's last one is as old as
-        // possible.
+        // Wait until just before the holder renews, when the last renewal that the leader granted
+        // is oldest.
         let isDue = bench.run(atMost: .seconds(3)) {
             let due = machine.node?.client.renewals.due ?? .distantFuture
             return machine.node?.client.renewals.isAwaited == false
@@ -99,7 +99,8 @@ extension RuleSchedules {
             + rolledBackWithoutItsVote() + rolledBackLeader()
     }
 
-    /// A leader's disk is restored from a backup, and no node has its commit watermark.
+    /// A leader's disk is restored from a backup, and no node has a commit watermark to reveal
+    /// that.
     ///
     /// One voter has the whole log, but is slow; the other lags, and asks for votes first.
     func rolledBackLeader() -> [String] {

@@ -78,7 +78,8 @@ extension RuleSchedules {
         let isResumed = bench.run(atMost: Self.lease * 4) {
             bench.machines[holder].map { bench.isLive(Self.task, on: $0) } == true
         }
-        // Ignore that the fencing token fell: the stale table causes that with or without the rule.
+        // Ignore that the fencing token decreased: the stale table causes that even without a
+        // mutation.
         let overlaps = bench.record.violations.filter { !$0.contains("fell from") }
         return overlaps + (isResumed ? [] : ["the task is stuck"])
     }

@@ -3,7 +3,7 @@ import Model
 @testable import Lock
 @testable import LockHarness
 
-/// Schedules in which leases get shorter because a third voter joins.
+/// Test scenarios in which leases get shorter because a third voter joins.
 ///
 /// Machine 1 is the leader, and machine 2 holds the task.
 extension RuleSchedules {
@@ -102,8 +102,9 @@ extension RuleSchedules {
         return loseHolder(in: bench)
     }
 
-    /// A new quorum is forced on survivors that are enough for three voters, and so for short
-    /// leases, but know nothing of the holder's long lease.
+    /// A new quorum is forced on three survivors that do not know of the holder's long lease.
+    ///
+    /// With three voters, the new lock would normally use short leases.
     func threeVotersWhileRecovering() -> [String] {
         let bench = twoNodes()
         _ = dropLimits(in: bench)

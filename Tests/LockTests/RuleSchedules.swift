@@ -4,8 +4,8 @@ import Raft
 @testable import Lock
 @testable import LockHarness
 
-/// Scripted schedules, one for each rule of the lock, that return the violations which occur if the
-/// rule is turned off.
+/// Scripted scenarios, one per safety rule of the lock; each returns the violations that it finds,
+/// which occur only if its rule is turned off.
 struct RuleSchedules {
     let rule: LockMutation
     let isBroken: Bool

@@ -233,7 +233,7 @@ import Testing
         for task in 1...40 { bench.acquire(4, [task]) }
         bench.run(for: .milliseconds(300))
         #expect(bench.machines[4]?.running.count == 40)
-        // One entry for the first claim, and one for the other thirty-nine.
+        // The log has one entry for the first claim, and one that batches the other thirty-nine.
         #expect(bench.machines[leader(of: bench)]?.node?.appliedIndex == node.appliedIndex + 2)
     }
 
@@ -277,7 +277,8 @@ import Testing
         bench.acquire(asker, [1])
         let isGranted = bench.run(atMost: .seconds(1)) { bench.machines[asker]?.running.count == 1 }
         #expect(isGranted)
-        // Four hops of at most twice the delay, and one write of a follower.
+        // A claim takes four messages, each at most twice `delay`, and one disk write by a
+        // follower.
         let atMost = bench.delay * 8 + bench.syncTime
         #expect(Duration.nanoseconds(bench.now - begin) <= atMost + .microseconds(1))
     }
@@ -348,7 +349,7 @@ import Testing
     @Test func `a node that knows no leader asks its guide, then any member`() throws {
         for guide in 1...4 {
             var asked = try asked(with: LockBench.id(guide), times: 20)
-            // Node 4 is not a member.
+            // The joiner asks `guide` first, unless that is node 4, which is not a member.
             let first = asked.removeFirst()
             #expect(guide == 4 ? first != LockBench.id(4) : first == LockBench.id(guide))
             #expect(Set(asked) == Set((1...3).map(LockBench.id)))

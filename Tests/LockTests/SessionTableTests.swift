@@ -3,7 +3,7 @@ import Testing
 
 @testable import Lock
 
-/// Sessions and lengths of leases in the table.
+/// Tests how the lock table tracks sessions and lease lengths.
 @Suite struct SessionTableTests {
     private let node = NodeID(Wide128(high: 1, low: 1))
     private let other = NodeID(Wide128(high: 2, low: 2))

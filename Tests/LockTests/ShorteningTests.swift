@@ -50,7 +50,7 @@ import Testing
             bench.run(for: bench.random.duration(upTo: .milliseconds(300)))
             LockRandomTests.disturb(bench)
         }
-        // Kill the victim, so that the checker sees whether its last lease is honored.
+        // Crash one node, to check that its session does not expire before its last lease ends.
         bench.heal()
         for number in 1...4 { bench.start(number) }
         bench.run(for: .seconds(3))

@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    /// The table after a forced quorum that knows only the held claims.
+    /// The table that forcing a new quorum rebuilds from only the held claims of `lost`.
     private func withForcedQuorum(after lost: LockTable) -> LockTable {
         var recovery = LockRecovery()
         for (task, entry) in lost.entries.sorted(by: { $0.key < $1.key }) {

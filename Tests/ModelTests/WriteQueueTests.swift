@@ -1,7 +1,7 @@
 import Model
 import Testing
 
-/// The order of writes, which both the daemon's store and the simulator's disk keep.
+/// Tests the write ordering that the daemon's store and the simulator's disk share.
 @Suite struct WriteQueueTests {
     private func ticket(_ value: UInt64) -> PersistTicket { PersistTicket(value) }
 

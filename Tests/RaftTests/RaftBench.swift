@@ -31,7 +31,8 @@ final class RaftBench {
     init(seed: UInt64, mutation: RaftMutation? = nil) {
         random = SeededGenerator(seed: seed)
         configuration.mutation = mutation
-        // Quiescence is off by default, which makes schedules easier to read.
+        // Disable leader quiescence (fewer heartbeats when idle), so that tests are easier to
+        // follow.
         configuration.quiescenceInterval = .zero
     }
 

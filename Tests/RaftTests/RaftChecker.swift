@@ -22,7 +22,7 @@ struct RaftChecker {
         var commitIndex: UInt64
         var appliedIndex: UInt64
         var state: UInt64
-        /// The voters after the previous step, whose majority the current step needs to commit.
+        /// The voters before the current step; a majority of them must store what the step commits.
         var members: RaftMembers
     }
 

@@ -104,8 +104,7 @@ import TreeFixtures
         for case .damaged(let tree) in restarted.events { damaged[tree.digest] = tree }
         #expect(Set(damaged.keys) == [one.digest, sharing.digest])
         try await restarted.upload(one)
-        // This drop uses records from before the first tree was repaired, so that tree must survive
-        // it.
+        // These records predate the repair of tree `one`, so dropping them must not remove it.
         restarted.store.drop(Array(damaged.values))
         #expect(await restarted.isWhole(one))
         #expect(

@@ -18,8 +18,8 @@ struct CheckpointTests {
         let spec: TaskSpec
         let checkpoint: CheckpointSpec
 
-        /// A checkpoint interval longer than any test, so that no file stays open long enough to be
-        /// taken for a log.
+        /// A checkpoint interval longer than any test, so that the runner never classifies a file
+        /// as a log for staying open a whole interval.
         static let long = Duration.seconds(3_600)
 
         init(

@@ -12,8 +12,8 @@ import Testing
     static let removals: [ContainerCommand] = [.remove, .removeLayer, .removeLog]
     static let signals: [ContainerCommand] = [.signal(10), .stop(nil), .noteEnd(.handedBack)]
 
-    /// A container state, the event sequences that reach it, and the events other than removal that
-    /// it acts on.
+    /// A test case: the event sequences that lead to one container state, and how that state reacts
+    /// to commands and events.
     struct Row: CustomTestStringConvertible {
         var testDescription: String
         var histories: [[Event]]

@@ -415,8 +415,8 @@ struct ContainerTests {
             _ = bench.runner.recover()
             _ = try await bench.finish(ids[ids.count - 1], TaskSpec(command: ["no-such-program"]))
             try await expectLogs(of: [neighbour] + ids.suffix(RetainedLogs.attemptsMax))
-            // Remove only the last attempt's log, since the task table may know no other. The
-            // earlier attempts' logs must go with it.
+            // Request removal of only the last attempt's log, since the task table may list no
+            // other attempt. The runner must remove the earlier attempts' logs too.
             bench.runner.perform(ids[ids.count - 1], .removeLog)
             try await expectLogs(of: [neighbour])
         }

@@ -35,7 +35,8 @@ struct DefaultResourceTests {
         return id
     }
 
-    /// Waits until the shared cgroup's memory limit is about `mebibytes` plus its headroom.
+    /// Waits until the joint limit of all tasks without `--memory` is about `mebibytes` plus
+    /// headroom.
     private func expectShared(_ mebibytes: UInt64, _ bench: RunnerBench) async throws {
         let wanted = (mebibytes << 20) + bench.resources.tasks.headroomBytes
         let (below, above): (UInt64, UInt64) = (24 << 20, 16 << 20)
@@ -110,7 +111,7 @@ struct DefaultResourceTests {
                 bench.runner.perform(id, .signal(SIGTERM))
                 #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 3)))
             }
-            // The reservation is free again.
+            // The ended tasks' memory reservation is released, so a 300 MiB task now fits.
             _ = try await start(holding(300), on: bench)
         }
     }
@@ -218,10 +219,10 @@ struct DefaultResourceTests {
         }
     }
 
-    /// Each row has four sizes in MiB, on a node with 1,000 MiB.
+    /// Each row has four memory sizes in MiB, on a node with 1,000 MiB.
     ///
-    /// They are the task's use, the shared cgroup's use, the memory reserved now, and the memory
-    /// reserved when the task started.
+    /// They are the task's use, the use of all tasks without `--memory`, the memory reserved now,
+    /// and the memory reserved when the task started.
     @Test(
         arguments: [
             ([900, 1_050, 0, 0], EndCause.outOfMemory), ([700, 710, 300, 300], .outOfMemory),

@@ -35,8 +35,7 @@ import Testing
         #expect(DiskSpace(status).isFull == row.isFull)
     }
 
-    /// This can happen on a rootless node, which keeps its exit files on the disk that its tasks
-    /// can fill.
+    /// A rootless node writes exit codes to a disk that its tasks can fill, so the write can fail.
     @Test(.needsContainers)
     func `a task whose exit code finds no room on the disk has failed`() async throws {
         try await RunnerBench.onDisk(with: "size=24m") { disk in

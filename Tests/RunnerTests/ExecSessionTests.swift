@@ -58,7 +58,7 @@ struct ExecSessionTests {
     {
         let score = "/proc/self/oom_score_adj"
         let own = try #require(Files.text(score))
-        // Raise the score, because lowering it needs a capability that even root may lack.
+        // Raise this process's OOM score; lowering it needs a capability that even root may lack.
         Files.send("300".utf8, to: score)
         defer { Files.send(own.utf8, to: score) }
         try await RunnerBench.run { bench in

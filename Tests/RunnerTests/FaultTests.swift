@@ -153,7 +153,7 @@ struct FaultTests {
         }
     }
 
-    /// Runs `body` with an allowed directory `data`, and with `program` wrapped to attack it.
+    /// Runs `body` with a mountable directory `data`, and a wrapper script in place of `program`.
     ///
     /// When called with `word`, the wrapper replaces `data` with a symlink to `/`.
     private func swapping(

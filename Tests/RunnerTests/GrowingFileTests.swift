@@ -6,7 +6,8 @@ import Testing
 
 @testable import Runner
 
-/// A file that has only grown for a whole interval is a log, however often it is reopened.
+/// Tests that checkpoints treat a file as a log if it was only appended to for a whole interval,
+/// even if it is often reopened.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct GrowingFileTests {
     private typealias Job = CheckpointTests.Job

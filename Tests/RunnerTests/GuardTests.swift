@@ -224,8 +224,8 @@ struct GuardTests {
             let guardian = try #require(bench.guardProcess)
             let runner = bench.runner
             runner.shutdown()
-            // Using the guard must fail now. That happens when a container ends or is created
-            // during shutdown.
+            // After shutdown, requests to the guard must fail. A container that ends or is created
+            // during shutdown still causes such requests.
             #expect(bench.guards.killing.current == nil)
             #expect(throws: RunnerError.self) {
                 try bench.guards.killing.open(isLeaseBound: false)

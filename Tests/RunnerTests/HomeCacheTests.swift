@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-/// The `~/.cache` that lasts on a node.
+/// Tests the submitter's `~/.cache` folder, which a node keeps from one task to the next.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct HomeCacheTests {
     private func task(_ bench: RunnerBench, _ script: String, of submitter: String) -> TaskSpec {

@@ -6,7 +6,7 @@ import Synchronization
 @testable import Runner
 @testable import Stores
 
-/// A store in a directory of its own, and images made for it.
+/// An image store in a temporary directory, with helpers that build test images.
 final class ImageBench: Sendable {
     let folder: TemporaryFolder
     let store: ImageStore

@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// A faulty image fails its task; only a fault of the node hands the task back.
+/// A faulty image fails its task; only a fault of the node releases the task to run elsewhere.
 @Suite(.sharesCore, .serialized, .timeLimit(.minutes(30))) struct ImageFaultTests {
     struct Fault: Sendable, CustomTestStringConvertible {
         let testDescription: String

@@ -82,8 +82,7 @@ struct LiveSyncTests {
         }
     }
 
-    /// The marker file by which a stored tree says that it lacks the last changes to the file
-    /// `model`.
+    /// The listing entry of the marker that flags the stored copy of the file `model` as outdated.
     private static let mark = ".magpie/unfinished/model="
 
     @Test(arguments: [false, true])
@@ -231,8 +230,8 @@ struct LiveSyncTests {
     @Test func `a named folder that is never quiet stays whole, and is reported`() async throws {
         try await RunnerBench.run { bench in
             let start = try bench.upload("mkdir ckpt; echo 1 | tee ckpt/a >ckpt/b")
-            // Keep replacing the open file, so that it is always being written but is never taken
-            // for a log.
+            // Keep replacing the open file, so that the folder is always being written, but the
+            // runner never classifies the file as a log.
             let script = """
                 exec 3>ckpt/b; echo 2 | tee nb ckpt/a; touch /gate/at1
                 while :; do exec 4>ckpt/next; mv ckpt/next ckpt/b; exec 3>&4; sleep 0.05; done

@@ -8,7 +8,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// Inputs are unpacked once, and each task has a view of its own.
+/// Tests that a node unpacks an input tree once, and mounts a private view of it for each task.
 @Suite(
     .sharesCore, .serialized,
     .needsContainers, .enabled(if: RootlessUser.current == nil, "overlays at /work need root"),
@@ -19,7 +19,7 @@ struct MountedInputTests {
         echo 1 >data/sub/one; echo 2 >data/sub/two; echo code >main; ln -s main link
         find . -exec touch -h -d 2020-01-01 {} +
         """
-    /// Prints all that a program can tell about the files.
+    /// A script that prints everything that a program can observe about its input files.
     private static let describe = """
         find . -mindepth 1 -printf '%p %y %m %U %T@ %l\\n' | sort
         find . -type f -printf '%p %n\\n' -exec md5sum {} + | sort

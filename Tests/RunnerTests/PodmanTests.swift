@@ -66,7 +66,7 @@ struct PodmanTests {
             let theirs = openings(try underPodman(IsolationTests.look, root: root, bench))
             print("ours alone: \(ours.subtracting(theirs).sorted())")
             print("podman's alone: \(theirs.subtracting(ours).sorted())")
-            // Where the two differ, Magpie is stricter.
+            // Where Magpie's isolation differs from podman's, it must be stricter.
             let stricter: Set = ["NoNewPrivs: 1", "keyctl: refused"]
             #expect(ours.subtracting(theirs).subtracting(stricter) == [])
         }

@@ -161,7 +161,7 @@ import Testing
         }
     }
 
-    /// What an earlier daemon has left of a container.
+    /// The state in which a previous daemon left a container.
     enum Remains: CaseIterable { case running, exited, halfRemoved, zombie }
 
     @Test(arguments: Remains.allCases)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Runner
 
-/// Whether the folders of ranks that have ended form one complete save.
+/// Tests whether the checkpoint folders of ended ranks form one consistent checkpoint.
 @Suite struct RoundEndsTests {
     struct Rank: Sendable {
         var trust: RankPart.End.Trust

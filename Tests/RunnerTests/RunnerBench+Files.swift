@@ -8,7 +8,7 @@ import Testing
 @testable import Runner
 @testable import Stores
 
-/// Files in and out of containers, as the daemon asks for them.
+/// Helpers that give containers input files and store their outputs, as the daemon does.
 extension RunnerBench {
     var blobs: BlobStore { runner.images.blobs }
 
@@ -52,7 +52,7 @@ extension RunnerBench {
         return withExtendedLifetime(files) { spec }
     }
 
-    /// A task that runs a script among these inputs.
+    /// A spec for a task that runs a shell script with `inputs` in `/work`.
     func task(_ script: String, inputs: FileTree? = nil, downloads: [String] = []) -> TaskSpec {
         var spec = TaskSpec.uncapped("sh", "-ec", script)
         spec.files = TaskFiles(inputs: inputs, downloads: downloads)

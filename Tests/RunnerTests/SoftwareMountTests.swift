@@ -5,7 +5,7 @@ import Testing
 
 @testable import Runner
 
-/// Software folders are mounted, under a private layer, at the paths where the user has them.
+/// Installed folders are mounted at their original paths, with a private writable layer on top.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct SoftwareMountTests {
     private static let tool = """

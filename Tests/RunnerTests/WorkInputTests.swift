@@ -128,8 +128,8 @@ struct WorkInputTests {
                 "grep -r . | sort; echo n >out/new", inputs: try bench.upload("echo 0 | tee a >own")
             )
             if RootlessUser.current?.hasOtherUsers != false { spec.options.user = "77:88" }
-            // A task normally gets no files if the container already has its uploaded program, here
-            // `sh`. A task with imports must get them anyway.
+            // A task normally gets no input files if the container already has its
+            // `fallbackProgram`. A task that imports a parent's outputs must get its files anyway.
             spec.files?.fallbackProgram = "sh"
             let parent = bench.newID().task
             spec.files?.imports = [

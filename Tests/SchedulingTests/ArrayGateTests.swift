@@ -48,8 +48,8 @@ import Testing
         #expect((rig.createdChunks == [0, 1]) == (mutation == nil))
     }
 
-    /// Lack of memory keeps the node from starting the array; then the array is canceled, and the
-    /// node restarts with its table from before the cancel.
+    /// Scenario: an array is canceled while it waits for memory, and the node then restarts with
+    /// its task table from before the cancel.
     @Test(arguments: [
         (nil, false), (nil, true), (NodeMutation.endsArrayOnFlag, false),
         (.takesCollectedAsComplete, true),

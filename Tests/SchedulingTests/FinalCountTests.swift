@@ -79,8 +79,8 @@ import Testing
         try expectEnd(at: 0, cluster)
     }
 
-    /// Release 0.3.0 would misread a list of canceled members in the array's reason as an unmet
-    /// dependency.
+    /// Release 0.3.0 would misread a list of canceled array members in the outcome's reason text as
+    /// an unmet dependency.
     @Test func `the close names no cancels while a member is older`() throws {
         let cluster = try FileCluster(2)
         try cluster.add(.release3)

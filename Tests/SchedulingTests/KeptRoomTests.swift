@@ -64,8 +64,8 @@ import Testing
         }
     }
 
-    /// Programs outside Magpie take the memory that the large task needs, which small tasks had
-    /// reserved but not used.
+    /// Scenario: while room is kept for the large task, programs outside Magpie use up the memory
+    /// that small tasks had reserved but not used.
     @Test func `room is kept no longer once the machine can't have it`() {
         let node = BusyNode(service: .seconds(8))
         #expect(node.secondsUntilLarge(within: .seconds(33)) == nil)
@@ -94,8 +94,8 @@ import Testing
         #expect(passed.keeperCount == nodes)
     }
 
-    /// The large task must be chosen although a whole scan window of older tasks also fits the
-    /// empty node.
+    /// The large task must be chosen even though enough older tasks to fill one queue scan also fit
+    /// the empty node.
     @Test func `the task that room was kept for gets it`() throws {
         var stealer = Stealer(policy: .none, capacity: BusyNode.capacity)
         stealer.reserve(BusyNode.capacity)

@@ -60,8 +60,8 @@ import Testing
         let low = QueueKey(submitter: submitter, priority: -3)
         node.offer(700, ana)
         node.offer(700, low)
-        // The low priority is served every three to four ageing steps of 16 claims each, since each
-        // wait includes a partial step.
+        // Ageing raises a waiting priority by one every 16 claims. Priority -3 is thus served every
+        // three to four such steps, since each wait includes a partial step.
         let served = node.serve(640, every: .seconds(10))
         #expect((9...10).contains(served.count { $0 == low }))
     }
@@ -193,7 +193,7 @@ import Testing
     }
 }
 
-/// Queue order on complete nodes, and how `why` reports it.
+/// Tests queue order in a simulated cluster, and how `why` reports it.
 @Suite struct QueuePositionTests {
     /// A task that needs half a node.
     private func spec(_ submitter: String, priority: Int32 = 0, members: UInt32? = nil) -> TaskSpec

@@ -64,7 +64,7 @@ import Testing
     @Test func `a failing node tries one member after each backoff, which doubles`() throws {
         let sweep = try Sweep(nodes: 2)
         #expect(streak.contains(sweep.end(on: [0], seconds: 15)))
-        // The backoffs end soon after 60 and 180 seconds.
+        // The node tries one array member when each backoff ends, soon after 60 and 180 seconds.
         #expect([40, 25, 95, 25].map { sweep.end(on: [0], seconds: $0) } == [0, 1, 0, 1])
     }
 

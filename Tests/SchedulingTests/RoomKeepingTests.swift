@@ -100,9 +100,9 @@ import Testing
         #expect(busy.runs.map(\.spec.submitter) == ["ben", "ana", "ana"])
     }
 
-    /// Submitter cy runs nothing, so his task goes first.
+    /// Of the two later tasks, only cy's may overtake ana's large task.
     ///
-    /// Submitter ben uses more than ana, so his task must not overtake her large one.
+    /// Submitter cy runs nothing, whereas ben already uses more of the cluster than ana.
     @Test(.slow) func `a later task of a batch does not overtake the large one either`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(on: 1))

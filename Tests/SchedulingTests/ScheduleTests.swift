@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Tests which runs of a schedule start and which are skipped, on complete nodes.
+/// Tests which runs of a schedule start and which are skipped, in a simulated cluster.
 @Suite struct ScheduleTests {
     private static let id = FileCluster.schedule
     private static let year: Int64 = 525_600

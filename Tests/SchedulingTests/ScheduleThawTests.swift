@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A node that was frozen gets clock readings that are seconds old.
+/// Tests schedule requests on a node that has just thawed, and whose clock readings are stale.
 @Suite struct ScheduleThawTests {
     enum Stale: CaseIterable {
         case ownClock, peerClocks

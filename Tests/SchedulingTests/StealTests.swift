@@ -355,8 +355,7 @@ extension StealQueue {
         #expect(stealer.hasRoom(for: large))
     }
 
-    /// This is common when another node ends a task: this node postpones the task, and removes it
-    /// right after.
+    /// A node often postpones a task and removes it right afterwards, when another node ends it.
     @Test func `a postponed task that was removed does not wake a node with a backlog`() {
         let capacity = Resources(cpuMillis: 4_000, memoryBytes: 4 << 30)
         var stealer = Stealer(policy: .none, capacity: capacity)

@@ -162,7 +162,8 @@ import Testing
         #expect(older.arrayCount + older.dependentCount == 0)
     }
 
-    /// A test case for an array of seven members in chunks of two, of which two run at once.
+    /// A test case for an array of seven members, with two per chunk and two chunks running at
+    /// once.
     ///
     /// `chunks` gives the chunks' outcomes, starting at chunk 0.
     struct Closed: Sendable {

@@ -98,8 +98,8 @@ import Testing
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }
         for word in help.split(whereSeparator: { !isOfWord($0) }) where word.hasPrefix("--") {
-            // Require `options` to list every option that affects a run, so that this test checks
-            // that the replay command repeats it.
+            // `options` must include every option that affects a run, so that this test covers each
+            // one in the printed replay command.
             let isOfTheRun = !["--seed", "--seeds", "--trace", "--help"].contains(word)
             #expect(!isOfTheRun || options.contains(String(word)), "\(word) is not replayed")
         }

@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs in which users put, use and remove data sets while faults happen.
+/// Simulations in which users upload, use and remove data sets under injected faults.
 @Suite(.slow) struct DataSafetyTests {
     private static func scenario(_ seed: UInt64) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 40)

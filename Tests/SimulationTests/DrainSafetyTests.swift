@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Nodes are drained and resumed while everything else goes wrong.
+/// Simulations in which nodes are drained and resumed under injected faults.
 @Suite(.slow) struct DrainSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 40)

@@ -55,7 +55,7 @@ import Testing
         #expect(study.drawnTaskCount == 1_000_000)
     }
 
-    /// The load is chosen so that wrong orders show.
+    /// The cluster is overloaded, so that a wrong queue order changes the users' shares.
     ///
     /// If priorities were ignored, the urgent user would build up a backlog. In order of arrival,
     /// `anna` would get twice as much as `ben`.

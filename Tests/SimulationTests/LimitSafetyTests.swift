@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs in which an admin changes limits while faults happen.
+/// Simulations in which an admin changes submitters' limits under injected faults.
 @Suite(.slow) struct LimitSafetyTests {
     private static func scenario(_ seed: UInt64) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 50)

@@ -3,7 +3,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Measures of small runs, counted by hand.
+/// Checks a study's measures on small runs whose correct values are known.
 @Suite struct MeasureTests {
     private static let second: Int64 = 1_000_000_000
 

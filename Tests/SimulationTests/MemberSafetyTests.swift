@@ -4,8 +4,8 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Simulates, under all faults, dependencies on a parent's start or its members, cancels of single
-/// members, and excluded nodes.
+/// Simulates these features under all faults: dependencies on a task's start or on array members,
+/// canceling single array members, and excluding nodes.
 @Suite(.slow) struct MemberSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)

@@ -187,7 +187,7 @@ import Testing
         var random = SeededGenerator(seed: 1)
         let outcome = RumourMongering(siteCount: 2, patience: 3).run(using: &random)
         #expect(outcome.residue == 0)
-        // One useful message, then three useless ones from each of the two sites.
+        // One message spreads the rumour, and each site then sends three in vain: 3.5 per site.
         #expect(outcome.traffic == 3.5)
     }
 }

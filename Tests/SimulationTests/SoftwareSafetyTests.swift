@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Runs in which tasks bring software, and a small study of tasks with data.
+/// Simulations of tasks with installed folders, and a small study of tasks with input data.
 @Suite(.slow) struct SoftwareSafetyTests {
     private static func scenario(_ seed: UInt64) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 50)
@@ -41,8 +41,8 @@ import Testing
             #expect(result.violation == nil)
             return try #require(result.measures[.fetched]) * 30 / Double(1 << 30)
         }
-        // With the blind policy, each of the six data sets may be fetched by up to three more
-        // nodes.
+        // The policy that ignores data locality may fetch each of the six data sets to up to three
+        // more nodes.
         #expect(fetched[0] <= 1 && (6...18).contains(fetched[1].rounded()))
     }
 }

@@ -7,8 +7,8 @@ import Testing
 
 /// Studies that run only the production core's stealing logic.
 @Suite struct StealingClusterTests {
-    /// A study that runs in both lazy mode and eager mode, in which every update is delivered to
-    /// every node.
+    /// Settings for a study that runs twice: lazily, updating a node only when it is due to claim,
+    /// and eagerly, delivering every update to every node.
     struct Setting: CustomTestStringConvertible, Sendable {
         var policy = "proportional"
         var nodes = 12

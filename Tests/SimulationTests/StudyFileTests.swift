@@ -76,7 +76,7 @@ import Testing
         trial.study.load = 0.3
         trial.study.seed += 1
         #expect(trial.probeName == name)
-        // Each of these settings runs different code, so it needs its own digest.
+        // Each of these settings runs different simulator code, so it must change `probeDigest`.
         var digests = [trial.probeDigest]
         for (parameter, value) in [
             ("fidelity", "stealing"), ("arrivals", "bursts(size=5)"), ("service", "uniform"),

@@ -6,8 +6,8 @@ import Testing
 
 /// Simulations with schedules, start times and wrong clocks must cover every path and mutation.
 @Suite(.slow) struct TimeSafetyTests {
-    /// Small scenarios with seeds from `seed` on, of which the later ones are needed only if code
-    /// changes have altered the runs.
+    /// Small scenarios with consecutive seeds from `seed`; the later seeds are fallbacks for when
+    /// code changes alter the runs.
     private static func scenarios(from seed: UInt64, faults: [FaultKind]) -> [Scenario] {
         (seed..<seed + 60).map { seed in
             var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 12)

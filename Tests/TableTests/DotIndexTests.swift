@@ -95,7 +95,7 @@ import Testing
 }
 
 extension DotIndex {
-    /// Traps when the parts contradict each other.
+    /// Traps if the value's internal state is inconsistent.
     func checkInvariants() {
         precondition(zip(origins, origins.dropFirst()).allSatisfy { $0 < $1 }, "unsorted")
         precondition(maps.map(\.count).reduce(0, +) == count, "the count is wrong")

@@ -121,7 +121,7 @@ import Testing
             try #require(record.queuedChunk(0)), try #require(record.queuedChunk(2))
         )
         #expect(record.queuedChunk(3) == nil && record.queuedChunk(-1) == nil)
-        // All versions must derive the same names.
+        // Every release must derive the same task ID and birth dot for a chunk.
         #expect(first.id.description == "01991234-5678-86ef-af76-176e1b4a1639")
         #expect(first.birth == BirthDot(origin: BootID(0xAC22_AB97_0480_F3A1), sequence: 1))
         #expect(first.spec.chunk?.memberTimeout == .seconds(60))

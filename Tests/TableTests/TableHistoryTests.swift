@@ -12,8 +12,7 @@ import Testing
 @testable import Table
 
 @Suite struct TableHistoryTests {
-    /// Replicas whose history keeps ended tasks for at least ten minutes and at most a day, and
-    /// beyond ten minutes only the newest three.
+    /// Replicas that keep every ended task for ten minutes, and the newest three for up to a day.
     private func bench(
         count: Int = 1, _ change: (inout TableConfiguration) -> Void = { _ in }
     ) -> TableBench {

@@ -15,7 +15,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The laws of records and of whole tables over seeded random cases.
+/// Checks the lattice laws for task records and whole tables, on seeded random cases.
 @Suite struct TableLawTests {
     private func expectLaws<Step, Value: Lattice & Equatable>(
         _ name: String, _ laws: LatticeLaws<Step, Value>

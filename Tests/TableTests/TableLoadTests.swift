@@ -182,8 +182,8 @@ import Testing
         for _ in 0..<8 {
             supply.begin(last, at: now)
             #expect(!isAllowed(page(), after: wait - .nanoseconds(1)))
-            // The peer's context page for another range of dots does not show that the last dot
-            // sent has arrived.
+            // A `DotPage` for another range of dots does not confirm the records already sent, so
+            // no more may be sent yet.
             #expect(!isAllowed(page(Dot(origin: 9, sequence: 0)), after: .zero))
             #expect(isAllowed(page(), after: .nanoseconds(1)))
             wait = min(wait * 2, SupplyUnderWay.waitMax)

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A project's task has the paths, the home and the caches that it would have at home.
+/// Tests that a project's task sees the same paths, home folder and caches as a local run.
 ///
 /// The scripts are the functions of `Tests/Scenarios/Home/checks`.
 @Suite(.sharesCore, .needsContainers, .needs("python3"), .needs("make"), .timeLimit(.minutes(30)))
@@ -62,7 +62,8 @@ struct AtHomeTests {
 }
 
 extension TestCluster {
-    /// Runs functions of the files `Tests/Scenarios/NAME/checks`, each in a new home with a project.
+    /// Runs shell functions from `Tests/Scenarios/NAME/checks`, each in a fresh home folder that
+    /// contains a project.
     func play(
         _ checks: [String], of scenarios: [String], as label: String = "",
         _ variables: [String: String] = [:]

@@ -3,15 +3,17 @@ import Model
 import TestSupport
 import Testing
 
-/// Runs random programs that use absolute paths, in a project and in the home.
+/// Runs random programs that use absolute paths into a project and into the user's home folder.
 ///
-/// Each program gets `$1`, a folder in the home that exists, and `$2`, one that does not at first.
+/// Each program gets two paths below the home folder: `$1` exists, and `$2` does not at first.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct HomePropertyTests {
     private struct Programs {
         var random: SeededGenerator
 
-        /// Writes, appends, replaces and links; it deletes only in the project, as a download does.
+        /// A random script that writes, appends to, replaces and links files.
+        ///
+        /// It deletes files only inside the project, since downloads delete nowhere else.
         mutating func ordinary() -> String {
             script { programs in
                 let (file, other) = (programs.file(), programs.file())
@@ -26,13 +28,15 @@ struct HomePropertyTests {
             }
         }
 
-        /// Points links at `~/victim`, and later puts folders and files in their place.
+        /// A random script that creates symlinks to `~/victim`, and replaces them with folders and
+        /// files.
         mutating func hostile() -> String {
             script { programs in
                 let place =
                     programs.pick([#""$PWD"/"#, #""$1"/"#]) + programs.pick(["d", "d/x", "x"])
                 let top = programs.pick([place, place, #""$1""#, #""$2""#, #""${2%/*}""#])
-                // The client must not see this path, which would name it.
+                // Split the path with quotes, so that the client does not treat it as a path that
+                // the user named in the command.
                 let victim = programs.pick([
                     #""$HOME"/vic""tim"#, #"../vic""tim"#, #"../../vic""tim"#,
                 ])

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What a user types in a project, with a real daemon and the real client.
+/// Tests client commands that are run inside a project, with a real daemon.
 @Suite(
     .sharesCore, .needsContainers, .needs("git"), .needs("python3"), .needs("script"),
     .needs("slirp4netns"), .timeLimit(.minutes(30)))

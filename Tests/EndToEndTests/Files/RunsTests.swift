@@ -3,7 +3,7 @@ import Model
 import TestSupport
 import Testing
 
-/// Following a run, chaining its steps, and comparing a sweep.
+/// Tests `--follow`, passing results from one task to the next, and comparing a sweep's results.
 ///
 /// The scripts are the functions of `Tests/Scenarios/Runs/checks`.
 @Suite(.sharesCore, .needsContainers, .needs("python3"), .needs("git"), .timeLimit(.minutes(30)))
@@ -39,9 +39,9 @@ struct RunsTests {
         }
     }
 
-    /// Each program has two phases, and rounds bring both.
+    /// Each random program pauses twice, until `--follow` has downloaded its changes so far.
     ///
-    /// In every second case a drain loses an attempt that ran another program.
+    /// For odd seeds, a drain first aborts an attempt that has made different changes.
     @Test func `a followed run leaves the same folder as an unfollowed one`() async throws {
         try await TestCluster.run(of: 2) { cluster in
             for seed in UInt64(0)..<(runsSlowTests ? 12 : 2) {

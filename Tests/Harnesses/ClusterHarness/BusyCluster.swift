@@ -11,7 +11,9 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Four-core nodes whose programs run as long as their commands say, and exit with 0 when stopped.
+/// A simulated cluster of four-core nodes, in which each task's command gives its run time.
+///
+/// A program that is stopped exits with 0.
 final class BusyCluster {
     /// One attempt whose program was started.
     struct Run {

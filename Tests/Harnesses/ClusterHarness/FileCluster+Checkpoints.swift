@@ -73,7 +73,7 @@ extension FileCluster {
         return try #require(next())
     }
 
-    /// The tree that an attempt's container was created with.
+    /// The checkpoint tree that was restored into an attempt's container, if any.
     func restored(in attempt: Attempt) -> FileTree? {
         for case (attempt.id, .create(let spec, _)) in self[attempt.node].commands {
             return spec.checkpoint?.start?.tree

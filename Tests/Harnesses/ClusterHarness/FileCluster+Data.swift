@@ -4,9 +4,9 @@ import Model
 @testable import Content
 @testable import Messaging
 
-/// Steps with data sets.
+/// Test helpers that create, change and use data sets.
 extension FileCluster {
-    /// Stores a tree on a node, and makes it the current version of a set.
+    /// Stores a tree on a node, and makes it the current version of the data set `name`.
     @discardableResult
     func put(_ tree: FileTree, as name: String, on index: Int = 0, by user: String = "ana")
         -> NodeReply?
@@ -15,7 +15,7 @@ extension FileCluster {
         return change(name, .put(tree, samples: []), on: index, by: user)
     }
 
-    /// Changes a set; the user `root` is an admin.
+    /// Requests a change to the data set `name` as `user`; `root` is an admin.
     @discardableResult
     func change(_ name: String, _ kind: DataChange.Kind, on index: Int = 0, by user: String = "ana")
         -> NodeReply?
@@ -24,7 +24,7 @@ extension FileCluster {
         return reply(index, .changeData(DataChange(name, kind, by: author)))
     }
 
-    /// The versions that a node keeps, the newest first.
+    /// The data set versions that a node keeps, newest first.
     func keptData(at index: Int = 0) throws -> [DataVersion] {
         try node(index) { $0.dataSets.kept(at: wallTime(of: index)) }
     }

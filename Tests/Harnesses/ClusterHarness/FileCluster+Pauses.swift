@@ -3,7 +3,7 @@ import Testing
 
 @testable import Cluster
 
-/// Outages, and tasks that pause in them.
+/// Test helpers for network outages, and for tasks that pause during them.
 extension FileCluster {
     static func pausing(on node: Int? = nil, patience: Duration? = nil) -> TaskSpec {
         var spec = spec(on: node)

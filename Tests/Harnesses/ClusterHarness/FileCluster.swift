@@ -13,7 +13,8 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// Whole nodes on a zero-delay network, with in-memory blob stores; the test makes programs exit.
+/// A simulated cluster of `Node`s with a zero-delay network and in-memory blob stores; programs
+/// exit only when the test says so.
 final class FileCluster {
     /// One node and its simulated environment.
     final class Machine {
@@ -23,11 +24,11 @@ final class FileCluster {
         var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
         var trees: Set<BlobDigest> = []
-        /// The disk's state when empty, and the store's budget; if set, the store reports every
+        /// The empty disk's capacity and the blob store's budget; if set, the store reports every
         /// change of usage.
         var space: (disk: DiskRoom, budgetBytes: UInt64)?
         var systemFiles: Set<String> = []
-        /// The folders of volumes that the machine lacks.
+        /// The volume source paths that do not exist on this machine.
         var missingVolumes: Set<String> = []
         /// Whether fetches are never answered.
         var stallsFetches = false

@@ -67,7 +67,7 @@ final class ImageBench {
         return digest
     }
 
-    /// An image of a manifest and parts of these sizes.
+    /// Creates a test image with a manifest and one blob for each of `sizes`.
     func image(_ seed: UInt8, parts sizes: [Int]) -> Image {
         let parts = sizes.enumerated().map { index, size in
             (0..<size).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ index) ^ seed }

@@ -30,7 +30,8 @@ struct NodeRig {
     var lacksImages = false
     /// How many more writes succeed; then the power fails, and none is answered.
     private var writesLeft: Int
-    /// Writes to this space fail, and so do all later writes until the node has received the error.
+    /// A database space whose writes fail; all later writes fail too, until the node gets the
+    /// error.
     var spaceRefused: DurableSpace?
     /// Writes to this space stay pending until `finishWrites`.
     var spaceAwaited: DurableSpace?
@@ -93,7 +94,7 @@ struct NodeRig {
         return image
     }
 
-    /// Replaces one space of the disk with the same space of another rig.
+    /// Replaces one `DurableSpace` on this rig's disk with a copy from `other`.
     mutating func copy(_ space: DurableSpace, from other: NodeRig) {
         disk[space] = other.disk[space]
     }

@@ -16,7 +16,7 @@ extension FileCluster {
         for event in usage(of: self[index]) { tell(index, event) }
     }
 
-    /// Runs a task on node 0 that leaves a tree of this size, and returns the tree.
+    /// Runs a task on node 0 whose output tree has `bytes` bytes, and returns the tree.
     @discardableResult
     func leave(_ number: UInt8, bytes: UInt64 = treeBytes, inputs: FileTree? = nil) throws
         -> FileTree

@@ -9,7 +9,7 @@ import Model
 @testable import Scheduling
 @testable import Table
 
-/// Arrays and dependencies on the bench; tasks and arrays are named by number.
+/// Test helpers for arrays and dependencies, which identify tasks and arrays by number.
 extension TableBench {
     static func chunk(_ number: Int, of array: UInt64 = 1) -> ChunkID {
         ChunkID(array: task(array), number: number)

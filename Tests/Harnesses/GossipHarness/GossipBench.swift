@@ -2,7 +2,7 @@ import Model
 
 @testable import Gossip
 
-/// Memberships on a virtual network, driven event by event.
+/// A test harness that runs several `Membership` instances on a virtual network, event by event.
 final class GossipBench {
     struct Packet {
         var due: Instant

@@ -16,7 +16,7 @@ extension Membership {
         perform(actions) { _ in }
     }
 
-    /// The accusations against recently dead members that a probe would carry if it had no rumours.
+    /// Picks accusations against recently dead nodes, as carried by a probe that has no rumours.
     mutating func drawReminders() -> [Rumour] {
         SuspicionRules.drawReminders(table: table, context: &context)
     }

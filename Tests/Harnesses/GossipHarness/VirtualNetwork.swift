@@ -82,9 +82,9 @@ final class VirtualNetwork {
     var isOpen: (_ from: Int, _ to: Int, Channel) -> Bool = { _, _, _ in true }
     /// How late each machine's timers fire.
     var lag: [Int: Duration] = [:]
-    /// Set to make events cost CPU time.
+    /// The simulated CPUs; if `nil`, handling an event takes no time.
     var processors: Processors?
-    /// Set to keep every packet that is sent.
+    /// Every packet sent since a test set this to `[]`; `nil` disables recording.
     var recorded: [Recorded]?
     private var heap: [Due] = []
     private var sequence: UInt64 = 0

@@ -119,7 +119,7 @@ package struct LatticeLaws<Step, Value: Lattice & Equatable> {
 
 /// SplitMix64, defined here because the lattice tests import no other module.
 package struct Splitmix: RandomNumberGenerator {
-    /// The whole state.
+    /// The generator's entire state.
     package var state: UInt64
 
     /// Starts a sequence.

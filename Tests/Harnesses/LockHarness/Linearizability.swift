@@ -14,7 +14,8 @@ protocol SequentialObject {
 struct TimedOperation<Operation> {
     var operation: Operation
     var called: Int64
-    /// `nil` if the operation never returned: it may take effect at any later time, or never.
+    /// When the operation returned; if `nil`, it may take effect at any time after its call, or
+    /// never.
     var returned: Int64?
 }
 

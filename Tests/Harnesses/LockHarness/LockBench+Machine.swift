@@ -46,7 +46,7 @@ final class Machine {
     /// The clock's speed relative to real time; `offset` is its initial reading.
     var rate: Double
     var offset: Int64
-    /// The machine's current boot; instants stored in an earlier boot are invalid.
+    /// Identifies the machine's current boot; clock readings from an earlier boot are invalid.
     var boot: MachineBoot
     var frozenUntil: Int64 = 0
     /// Whether the guard ignores requests to shorten the lease.

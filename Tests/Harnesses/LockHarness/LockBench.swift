@@ -27,7 +27,7 @@ final class LockBench {
     /// Per-machine overrides of `configuration`.
     var otherConfigurations: [Int: LockConfiguration] = [:]
     var random: SeededGenerator
-    /// Real time, in nanoseconds; machines see only their own clocks.
+    /// The simulation's true time, in nanoseconds; machines see only their own drifting clocks.
     private(set) var now: Int64 = 0
     var machines: [Int: Machine] = [:]
     var wires: [Wire] = []

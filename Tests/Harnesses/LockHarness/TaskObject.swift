@@ -4,8 +4,9 @@ import Model
 
 /// The sequential model of one task's entry in the lock.
 struct TaskObject: SequentialObject {
-    /// Whether the task waits for a lost node; with `isLastAttempt`, this decides its state after a
-    /// lost session.
+    /// Whether the task's claim outlives its holder's session, as with `--on-partition wait`.
+    ///
+    /// Together with `isLastAttempt`, it decides the task's state after a lost session.
     let waits: Bool
     let isLastAttempt: Bool
 

@@ -57,7 +57,7 @@ extension Trait where Self == ConditionTrait {
         .skipped(for: Prerequisites.obstacle(lacking: names))
     }
 
-    /// Skips a test and says why, if there is an obstacle.
+    /// Skips a test with `obstacle` as the reason, unless `obstacle` is `nil`.
     package static func skipped(for obstacle: String?) -> Self {
         .enabled(if: obstacle == nil, "\(obstacle ?? "")")
     }

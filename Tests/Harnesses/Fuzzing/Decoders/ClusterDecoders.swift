@@ -34,7 +34,7 @@ enum ClusterDecoders {
         // Decoding skips unreadable deltas, so re-encoding may change the bytes.
         ByteDecoder(TableDeltas.self, .settled),
         ByteDecoder(TableMessage.self, .settled),
-        // Parts that do not belong to a row are dropped on re-encoding.
+        // Re-encoding drops received patches that are not yet matched to an attempt's row.
         ByteDecoder(TaskDelta.self, .settled),
         ByteDecoder(TaskRecord.Close.self),
         ByteDecoder(TaskRecord.Submission.self, .settled),

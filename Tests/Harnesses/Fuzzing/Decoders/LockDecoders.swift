@@ -14,7 +14,7 @@ enum LockDecoders {
         ByteDecoder(LockOperation.self),
         ByteDecoder(LockRequest.self),
         ByteDecoder(LockResult.self),
-        // Rows of older versions lack the machine ID or the machine's boot, which re-encoding adds.
+        // Rows of older versions lack the IDs of the machine or its boot, which re-encoding adds.
         ByteDecoder(LockSessionRow.self, .settled),
         ByteDecoder(LockTable.self),
         ByteDecoder(LockTable.Client.self),
