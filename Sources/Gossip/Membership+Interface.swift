@@ -16,7 +16,7 @@ extension Membership {
     /// Whether the node is idle while it checks for an earlier process at its former address.
     package var isProving: Bool { duplicates.isCheckingAtStartup }
 
-    /// The change that has evicted this node, by name or by voiding its admission.
+    /// The key-ring change that evicted this node, explicitly or by voiding its admission.
     package var ownEviction: KeyRingChange? { identity.ownEviction }
 
     /// The rows that a bootstrap node must persist before it announces the cluster.
@@ -125,7 +125,7 @@ extension Membership {
     /// How many times this node's key was rotated.
     package var keySerial: UInt32 { identity.ring?.serial(of: id) ?? 0 }
 
-    /// Whether another holder of this node's key has rotated it.
+    /// Whether another process with this node's key has rotated it, invalidating this one's key.
     package var isSuperseded: Bool { identity.isSuperseded }
 
     /// Whether this is the node's current key.

@@ -37,7 +37,8 @@ package struct Membership: Sendable {
     /// The lowest feature level that this node requires of a joiner.
     package var requiredFeatures = FeatureLevel.initial
 
-    /// Whether the node has stopped for good: it is a duplicate, evicted, superseded or failed.
+    /// Whether the node has stopped for good: as a duplicate, after eviction or failure, or because
+    /// another process rotated its key.
     private(set) var isStopped = false
 
     /// Starts as the bootstrap node, as a member restored from disk, or outside any cluster.

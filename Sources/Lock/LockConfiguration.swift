@@ -3,7 +3,7 @@ package import Raft
 
 /// The lock's timeouts and limits.
 package struct LockConfiguration: Hashable, Sendable {
-    /// The log's time-outs.
+    /// The Raft timeouts.
     package var raft: RaftConfiguration
     /// How long a lease is with three voters or more.
     package var leaseLength: Duration

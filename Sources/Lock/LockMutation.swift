@@ -24,7 +24,7 @@ package enum LockMutation: String, MutationSwitch {
     case forgetsLiving
     /// Drops an absent node's claim although the node has since opened a new session.
     case dropsAfterReturn
-    /// Lets a new session replace the node's last one without naming it.
+    /// Opens a session without checking that the request identifies the node's previous one.
     case opensUnnamed
 
     /// Accepts a key rotation that conflicts with an earlier one.
@@ -38,7 +38,7 @@ package enum LockMutation: String, MutationSwitch {
     case renewsUnconfirmed
     /// A new leader expires sessions without waiting for one lease.
     case expiresAtOnce
-    /// A new leader waits only the current lease length, not the longest.
+    /// A new leader expires sessions after the current lease length, though longer leases exist.
     case forgetsLongLeases
     /// Goes on renewing a session whose expiry it has proposed.
     case renewsExpiring
@@ -85,7 +85,7 @@ package enum LockMutation: String, MutationSwitch {
     case confirmsBeforeDisk
     /// Lets the late answer to an earlier renewal make a shortened lease long again.
     case extendsShortened
-    /// Accepts a confirmation that predates the last lease length change.
+    /// Accepts a holder's confirmation of a shorter lease from before the last length change.
     case takesOldConfirmations
     /// Lets a duplicate shorten the lease that protects the original machine's claims.
     case shortensForCopies
@@ -102,7 +102,7 @@ package enum LockMutation: String, MutationSwitch {
     case grantsWhileRecovering
     /// Drops a waiting claim while leases of the lost generation may be valid.
     case dropsWhileRecovering
-    /// Lets a paused claim of the lost generation resume while its leases may be valid.
+    /// Resumes a claim paused before a forced quorum, while old leases may still be valid.
     case resumesWhileRecovering
     /// Enters a new generation while a majority of the old one is alive.
     case recoversWhileInTouch

@@ -37,9 +37,9 @@ extension LockNode {
     /// Whether the node must never vote again, because its disk lost its Raft state.
     package var isPermanentNonVoter: Bool { log.isPermanentNonVoter }
 
-    /// Why an operator may not force a new quorum here.
+    /// Why an operator may not force a new quorum on this node, judged by local state.
     ///
-    /// The recovery poll can still refuse it.
+    /// Even with `nil`, other members can still object in the recovery poll.
     package func recoveryRefusal(at now: Instant) -> RecoveryRefusal? {
         recovery.refusal(
             view: view, isPermanentNonVoter: isPermanentNonVoter, isBehind: isBehind, at: now)
@@ -57,7 +57,7 @@ extension LockNode {
         if let end = leadership?.leases.recoveryEnd(of: log.table) ?? countdowns.recoveryEnd {
             return max(end - now, .zero)
         }
-        // The only voter has not elected itself yet, so the whole wait is still ahead.
+        // The only voter is not leader yet, so its wait for the old leases has not begun.
         guard log.table.isRecovering, voters == [id] else { return nil }
         return LockConfiguration.leaderLease(log.table.longestLease)
     }
@@ -91,7 +91,7 @@ extension LockNode {
     /// The last entry that this node knows to be committed; 0 when it has no log.
     package var commitIndex: UInt64 { log.engine.commitIndex }
 
-    /// The last entry that this node has applied; 0 when it is not a member of the log.
+    /// The index of the last applied log entry; 0 if this node is neither voter nor learner.
     package var appliedIndex: UInt64 { log.isUnreadable ? 0 : log.engine.appliedIndex }
 
     /// The key-ring changes in this node's copy of the table, the earliest first.
@@ -112,7 +112,7 @@ extension LockNode {
     /// How many writes wait for the disk.
     package var unwrittenCount: Int { writes.count }
 
-    /// The upper bound of `unwrittenCount`.
+    /// The most lock writes that can be waiting for the disk.
     ///
     /// Once its write queue is full, a node adds at most one row of each kind.
     package static var unwrittenCountMax: Int {

@@ -4,7 +4,7 @@ package import Model
 package enum LockEvent: Sendable {
     /// A message of another node's lock arrived; the sender is verified, the content is not.
     case received([UInt8], from: NodeID, via: Channel = .stream)
-    /// The write that the ticket names is on disk.
+    /// The write with this ticket is on disk.
     case persisted(LockTicket)
     /// This write failed, and so did all later ones in flight.
     case persistFailed(LockTicket)
@@ -19,7 +19,8 @@ package enum LockEvent: Sendable {
     /// Release a claim, with a backoff before the next grant; `after` is how the attempt ended, or
     /// `nil` if it never ran.
     case release(TaskID, FencingToken, after: AttemptEnd? = .loss, notBefore: Duration)
-    /// End a task for good; an unclaimed one has no token, and `birth` shows if it was collected.
+    /// Close a task for good. An unclaimed task has no token; `birth` lets the lock check whether
+    /// it was already collected.
     case close(TaskID, FencingToken?, TaskOutcome, birth: BirthDot? = nil)
     /// Declare a node gone for good; refused while its session lives.
     case forget(NodeID)
@@ -35,7 +36,7 @@ package enum LockEvent: Sendable {
     case leaveVoters
     /// The node is not going to leave after all.
     case stay
-    /// The node has signed what `signWatermark` asked for.
+    /// The node has signed the commit watermark that the `signWatermark` effect requested.
     case watermarkSigned(CommitWatermark)
     /// The signature passed to `checkWatermark` is valid.
     case watermarkChecked(CommitWatermark)
@@ -51,7 +52,7 @@ package enum LockEvent: Sendable {
     /// Another machine has this node's identity: stop voting, let the lease lapse, and open no new
     /// session.
     case halt
-    /// The time that `nextDeadline` named has come.
+    /// The time in `nextDeadline` has been reached.
     case deadlineReached
 }
 
@@ -95,14 +96,14 @@ package enum LockEffect: Sendable {
     indirect case ringChangeAnswered(KeyRingChange.Kind, RingChangeAnswer)
     /// Send the key-ring changes to a member that lacks some.
     case sendRingChanges(to: NodeID)
-    /// Reports of collected tasks overflowed: report again which `LockNode.endedBirths` are
+    /// The backlog of collected tasks overflowed: report again which of `LockNode.endedBirths` are
     /// collected.
     case askForCollected
     /// This version can't decode the log or a snapshot; the node is now only a client of the lock.
     case logUnreadable
     /// Sign `CommitWatermark.statement` of this mark with the node's key; answered by `watermarkSigned`.
     case signWatermark(FencingToken)
-    /// Check the signature; answered by `watermarkChecked` if it is good.
+    /// Verify a commit watermark's signature; answered by `watermarkChecked` if it is valid.
     indirect case checkWatermark(CommitWatermark)
     /// This voter's log lacks committed entries, as after restoring a backup, so it cannot lead
     /// until it has caught up.
@@ -116,7 +117,7 @@ package enum LockEffect: Sendable {
     case otherLock(NodeID, generation: UInt32, isEntered: Bool)
     /// The voters have changed.
     case votersChanged([NodeID])
-    /// Who leads, as far as this node knows.
+    /// The leader known to this node has changed; `nil` if none is known.
     case leaderChanged(NodeID?)
     /// The node has no vote any more, and may leave.
     case leftVoters
@@ -184,7 +185,7 @@ package struct AcquireRequest: Hashable, Sendable {
         self.onPartition = onPartition == .pause ? .wait : onPartition
     }
 
-    /// Whether losing the attempt with this count ends the task.
+    /// Whether the task may not run again if the attempt with these counts is lost.
     func isLast(_ count: AttemptCount) -> Bool {
         attemptsMax.map { count.used >= $0 } == true
             || !restart.allows(.loss, failures: count.failures)

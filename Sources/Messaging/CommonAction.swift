@@ -27,7 +27,7 @@ package enum Severity: String, Sendable {
     case error
 }
 
-/// The actions of one target.
+/// A core target's `Action` type, which can wrap the actions that all targets share.
 package protocol TargetAction { static func common(_ action: CommonAction) -> Self }
 
 extension TargetAction {

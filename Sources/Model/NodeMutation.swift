@@ -14,7 +14,7 @@ package enum NodeMutation: String, MutationSwitch {
     case forgetsInheritedCounts
     /// Omits the outputs when closing a task with the outcome that a lost holder reported.
     case closesWithoutOutputs
-    /// Drops file trees after their grace period, although a task names them.
+    /// Deletes file trees after their grace period, although a task refers to them.
     case dropsNamedTrees
     /// Acknowledges a submission's inputs as copied before the copies exist.
     case acknowledgesBeforeCopy
@@ -36,7 +36,7 @@ package enum NodeMutation: String, MutationSwitch {
     case trustsKilledPrograms
     /// Starts from an older checkpoint without saying so.
     case hidesCheckpointCaveat
-    /// Forgets a folder that may be half-written instead of setting it aside.
+    /// Discards a checkpoint that may be half-written, instead of keeping it for manual restore.
     case discardsDoubtfulFolders
     /// Merges the folders of ranks without asking whether they have changed since they were read.
     case skipsRoundConfirmation
@@ -52,7 +52,7 @@ package enum NodeMutation: String, MutationSwitch {
     case startsBesideVictims
     /// Preempts another submitter's task without checking the resulting dominant shares.
     case preemptsWithoutShares
-    /// Preempts by share although the submitter's previous preemption has not finished.
+    /// Preempts by dominant share although the submitter's previous preemption has not finished.
     case preemptsOnStaleShares
     /// Starts a new chunk whenever any chunk closes, even a stopped or out-of-order one.
     case countsStoppedChunks
@@ -62,13 +62,13 @@ package enum NodeMutation: String, MutationSwitch {
     case takesCollectedAsComplete
     /// Starts tasks without looking at their parents.
     case ignoresDependencies
-    /// Decides a dependency by the parent's reported end, before the lock has committed it.
+    /// Decides a dependency by the parent's reported outcome, before the lock has committed it.
     case trustsReportedEnds
     /// Fails a task whose parent has not reached this node yet.
     case takesUnknownParentAsCollected
-    /// Starts a task that takes an array's outputs before every chunk's result is here.
+    /// Starts a task that imports an array's outputs before this node has every chunk's result.
     case importsPartOfOutputs
-    /// Evicts outputs although an open task takes them as inputs.
+    /// Evicts outputs although an unfinished task needs them as inputs.
     case evictsNeededOutputs
     /// Releases a collected chunk's file trees before its result page has arrived.
     case forgetsTreesOfUnpagedChunks
@@ -82,9 +82,9 @@ package enum NodeMutation: String, MutationSwitch {
     case trustsRunRows
     /// Closes a removed schedule without closing its next run.
     case removesScheduleOnFlag
-    /// Starts a run that was due during a pause.
+    /// Starts a scheduled run that was due while its schedule was paused.
     case firesPausedRuns
-    /// Goes by its own wall clock, whatever its peers' clocks show.
+    /// Trusts this node's wall clock, whatever its peers' clocks show.
     case trustsOwnClock
     /// Adds or resumes a schedule by clock readings older than the request, which may be stale.
     case trustsOldClockReadings
@@ -108,7 +108,7 @@ package enum NodeMutation: String, MutationSwitch {
     case claimsWithoutRoom
     /// Preempts a task for a rank before all other ranks have a node.
     case preemptsBeforeRoster
-    /// Takes work again after a restart, although it was drained.
+    /// Claims tasks again after a daemon restart, although the node was drained.
     case forgetsDrain
     /// Stops a task at a drain's deadline although its restart policy forbids a rerun.
     case movesLastAttempts
@@ -136,13 +136,13 @@ package enum NodeMutation: String, MutationSwitch {
     case deletesFoldersWithChunks
     /// Deletes a kept `/work` to free space, without noting that in the task's record.
     case removesFoldersSilently
-    /// Blames the program for a failure right after a pause.
+    /// Counts a failure right after a paused container resumes as the program's own fault.
     case blamesPausedTasks
     /// Evicts unfetched results as readily as fetched ones.
     case evictsUnfetchedResults
     /// Removes the last copy of an unfetched result without noting that in the task's record.
     case removesResultsSilently
-    /// Promises a peer to keep a result that it is handing over, then drops the result.
+    /// Promises a peer to keep a result while moving it off this node, then deletes it anyway.
     case dropsPromisedResults
     /// Keeps claiming an array's members although they fail at once on this node or GPU.
     case ignoresQuickFailures
@@ -153,7 +153,7 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresBusyGPUs
     /// Claims tasks despite a machine fault that prevents running them.
     case ignoresMachineFaults
-    /// Treats a data set as a tree that nothing names.
+    /// Treats a data set's tree as unreferenced, so that it may be deleted.
     case forgetsDataSets
     /// Drops its copy of a data set to make room, although fewer than two other nodes have one.
     case dropsDataCopies

@@ -1,6 +1,6 @@
 /// Finds extents that an earlier download left in a merge's destination, to skip fetching them.
 ///
-/// Each is looked for at its own offset in the file, its partial file and its conflict copy. A
+/// It reads at the extent's offset in the local file, partial download and conflict copy. A
 /// checksum must match, so neither an edit nor a crash can corrupt the result.
 struct LocalContent {
     private let destination: MergeDestination

@@ -1,11 +1,11 @@
 import Glibc
 import Model
 
-/// A user's own symlink; a merge follows it within `LinkBounds` unless it was sent as a link.
+/// A symlink that the user made in a merge's destination.
 ///
-/// Links made by tasks are never followed: they could redirect a download to any of the user's
-/// files. They are marked in their mtime, which survives a rename, a copy and loss of the download
-/// ledger.
+/// A merge follows it within `LinkBounds`, unless it was uploaded as a link. Links made by tasks
+/// are never followed: they could redirect a download to any of the user's files. Those are marked
+/// in their mtime, which survives a rename, a copy and loss of the download ledger.
 struct LocalLink {
     /// The place to which a link leads.
     struct End {
@@ -20,7 +20,7 @@ struct LocalLink {
                 && faccessat(folder.descriptor, ".", W_OK, 0) == 0
         }
 
-        /// Opens the target folder, to be shown under the link's path.
+        /// Opens the link's target folder; messages show it as `path`.
         func open(_ entry: TreeEntry, shownAs path: String) throws(FileTreeError) -> OutputFolder {
             var opened = try folder.open(entry, named: name)
             opened.localPath = path
@@ -28,7 +28,7 @@ struct LocalLink {
         }
     }
 
-    /// Whether this was sent to the task as a link.
+    /// Whether this symlink was uploaded to the task as a link, not dereferenced.
     let wasSent: Bool
     private let name: [UInt8]
     private let folder: OutputFolder
@@ -46,7 +46,8 @@ struct LocalLink {
         wasSent = origins.wasSent(status)
     }
 
-    /// Marks a task's link, and makes a target in `/work` relative, so that it leads to the local copy.
+    /// Marks a link as made by a task, and makes a target in `/work` relative, so that the link
+    /// points to the downloaded copy.
     static func prepare(_ link: inout TreeEntry) {
         link.modifiedNanoseconds = max(link.modifiedNanoseconds, 0) / 1_000_000 * 1_000_000 + mark
         guard link.linkTarget.first == .slash,
@@ -100,7 +101,8 @@ struct LocalLink {
 }
 
 extension FileOrigins {
-    /// Whether the link at an absolute path was not sent, and resolves through no task's link.
+    /// Whether the link at an absolute path is the user's own: it was not uploaded, and resolving
+    /// it crosses no link that a task made.
     package func isUsersLink(at path: String) -> Bool {
         let path = TreePath(unchecked: Array(path.utf8))
         guard let folder = try? OutputFolder.destination("/\(path.parent)"),

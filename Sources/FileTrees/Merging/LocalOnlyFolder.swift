@@ -1,4 +1,4 @@
-/// A kind of folder that only works where it was made, so that a task's version would break it.
+/// A kind of folder that works only on the machine that made it, so downloads must not alter it.
 package enum LocalOnlyFolder: Hashable, Sendable {
     /// A Python virtual environment.
     case virtualEnvironment
@@ -14,14 +14,14 @@ package enum LocalOnlyFolder: Hashable, Sendable {
     static let gitName = Array(".git".utf8)
     static let bytecodeName = Array("__pycache__".utf8)
 
-    /// Marker files for each kind; order matters, as uv's environments have `CACHEDIR.TAG`.
+    /// The files that identify each kind; order matters, as uv's venvs also have `CACHEDIR.TAG`.
     private static let markers: [(path: String, kind: LocalOnlyFolder)] = [
         ("pyvenv.cfg", .virtualEnvironment), ("conda-meta/history", .condaEnvironment),
         ("conda-meta", .condaEnvironment), ("CMakeCache.txt", .build),
         ("meson-private/coredata.dat", .build), ("CACHEDIR.TAG", .cache),
     ]
 
-    /// Whether the local entry at this entry's path could be a local-only folder.
+    /// Whether the entry is a folder or is named `.git`, so its local counterpart needs checking.
     static func mayBe(_ entry: TreeEntry) -> Bool {
         entry.kind == .folder || entry.path.name == gitName
     }

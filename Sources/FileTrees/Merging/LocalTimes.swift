@@ -2,7 +2,7 @@ import Glibc
 
 /// Backdates a task's files, so that `make` sees local edits made after the upload as newer.
 struct LocalTimes {
-    /// Later mtimes are squeezed into the millisecond that starts here.
+    /// The start of the millisecond into which all later file mtimes are mapped, in order.
     private let squeezeStart: Int64?
     private let now: Int64
 
@@ -19,7 +19,7 @@ struct LocalTimes {
         now = FileClock.nanoseconds(time)
     }
 
-    /// Caps the mtime at now and, for a file, at just before the local edit.
+    /// Caps an entry's mtime at now, and a file's at just before the user's post-upload edit.
     ///
     /// - Returns: Whether a file was backdated because of the edit.
     func adjust(_ entry: inout TreeEntry) -> Bool {

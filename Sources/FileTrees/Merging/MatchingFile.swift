@@ -14,7 +14,7 @@ struct MatchingFile {
         (self.file, self.status) = (file, status)
     }
 
-    /// Whether the next bytes match too.
+    /// Whether the local file has these incoming bytes at `offset`.
     mutating func matches(_ bytes: ArraySlice<UInt8>, at offset: UInt64) -> Bool {
         guard file.holds(bytes, at: offset) else { return false }
         pieces.append((Int(offset), bytes.count, Checksum(bytes).value))

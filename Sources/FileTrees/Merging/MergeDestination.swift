@@ -2,13 +2,13 @@ import Glibc
 
 /// Where a merge writes, by the rules of `cp`.
 struct MergeDestination {
-    /// The local folder that gets the selected entry.
+    /// The local folder into which the requested file or folder is written.
     private(set) var folder: String
     private let path: String
     private let subpath: TreePath
-    /// The local name of the selected entry; empty if `folder` gets its content.
+    /// The requested file's or folder's local name; empty if only its content goes into `folder`.
     private var name: [UInt8]
-    /// The local folder that gets the selected entry's content.
+    /// The local path of the folder that receives the requested folder's content.
     private let contentPath: [UInt8]
     private let separateFolders: [TreePath]
     private let suffix: [UInt8]
@@ -46,7 +46,7 @@ struct MergeDestination {
         return (name.isEmpty ? [] : [name[...]]) + names(below: entry)
     }
 
-    /// The local path of an entry below the selected one.
+    /// The local path of an entry inside the folder that is being downloaded.
     func localPath(below entry: TreePath) -> [UInt8] {
         names(below: entry).reduce(contentPath, Self.joined)
     }
@@ -68,7 +68,7 @@ struct MergeDestination {
         return try .destination(folder)
     }
 
-    /// The local names on the way from the selected entry to one below it.
+    /// An entry's local path components, relative to the folder that is being downloaded.
     private func names(below entry: TreePath) -> ArraySlice<ArraySlice<UInt8>> {
         var names = entry.names
         for folder in separateFolders where folder.contains(entry) {
@@ -77,7 +77,7 @@ struct MergeDestination {
         return names.dropFirst(subpath.names.count)
     }
 
-    /// Whether an entry is the selected one, or its journal.
+    /// Whether an entry is the requested `subpath` itself, or a database journal beside it.
     private func isTop(_ entry: TreePath) -> Bool { entry == subpath || !subpath.contains(entry) }
 
     private static func joined(_ path: [UInt8], _ name: ArraySlice<UInt8>) -> [UInt8] {

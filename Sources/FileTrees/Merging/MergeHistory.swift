@@ -16,7 +16,7 @@ package final class MergeHistory {
         package fileprivate(set) var gone: [TreePath] = []
     }
 
-    /// The content of a file or link; equal content can have other extents in another tree.
+    /// Identifies a file's or link's content by digest, since its extents can differ between trees.
     struct Content: Equatable {
         let digest: BlobDigest
         let sizeBytes: UInt64
@@ -32,10 +32,10 @@ package final class MergeHistory {
     }
 
     private var records: [TreePath: Record] = [:]
-    /// The entries' stamps from the last call of `changes`.
+    /// The hash of each entry in the tree that `changes` compared last.
     private var offered: [TreePath: BlobDigest] = [:]
 
-    /// Starts before the first merge.
+    /// Creates an empty history.
     package init() {}
 
     /// Whether anything was merged.
@@ -85,7 +85,7 @@ package final class MergeHistory {
 
     // MARK: Files that the task has since removed
 
-    /// Whether a merge by this author wrote the local file or link, and nobody has changed it.
+    /// Whether a local file or link is unchanged since a download from the task `options.author`.
     package func isUnchanged(_ path: TreePath, in folder: String, _ options: MergeOptions) -> Bool {
         OutputFolder.parent(of: path, in: folder)?.file.status(of: FileName(path.name))
             .map { options.origins.wasDownloaded($0, by: options.author) } ?? false

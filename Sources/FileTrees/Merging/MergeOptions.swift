@@ -8,13 +8,13 @@ package struct MergeOptions {
     package var origins = FileOrigins()
     /// Backs up replaced files whose content may exist nowhere else.
     package var replaced = ReplacedFiles()
-    /// Collects the placed entries for a later flush to disk.
+    /// Collects the written entries for a later flush to disk.
     package var unsynced: UnsyncedWrites?
-    /// Whether sent and downloaded files are backed up too.
+    /// Whether every replaced file is backed up, even an unchanged upload or download.
     package var keepsAllReplaced = false
-    /// Like `keepsAllReplaced`, but not for files that came from the same run.
+    /// Whether every replaced file is backed up, except downloads from the same task or array.
     package var keepsOthers = false
-    /// The record of earlier merges by the same author; this merge updates it.
+    /// The record of earlier merges from the same task or chunk; this merge updates it.
     package var history: MergeHistory?
     /// Which inputs the task deleted, and which of the tree's files are not results.
     package var marks = OutputMarks()
@@ -26,24 +26,27 @@ package struct MergeOptions {
     package var comparison: FolderComparison?
     /// The task or chunk that wrote the tree; it may overwrite its own earlier downloads.
     package var author = ""
-    /// The array or task, if it has several trees; `carried` files then yield to other trees'.
+    /// The array or task that the tree belongs to, if its results are several trees.
+    ///
+    /// Files that one chunk or rank wrote then replace those that another only passed on.
     package var group: String?
-    /// The tasks whose files the author started from; its own versions replace their downloads.
+    /// The tasks whose outputs this task started from; files downloaded from them may be replaced.
     package var ancestors: [String] = []
-    /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
+    /// The paths that the user requested explicitly; they are written even in a `LocalOnlyFolder`.
     package var namedPaths: [TreePath] = []
-    /// Whether the user has named the link at a real path, so that it may lead out of the destination.
+    /// Whether the user explicitly requested the symlink at this real path, which allows following
+    /// it out of the destination.
     package var isNamedLink: (String) -> Bool = { _ in false }
-    /// The mtime of a local edit that the task did not have; entries are dated before it.
+    /// The mtime of a local edit made after the upload; merged files get earlier mtimes.
     package var editNanoseconds: Int64?
     /// The suffix for a conflict copy's name, followed by a number if needed.
     package var conflictSuffix = ".task"
-    /// Folders below `subpath` that are written whole under their name with `conflictSuffix`.
+    /// Folders below `subpath` that are not merged, but saved as their name plus `conflictSuffix`.
     package var separateFolders: [TreePath] = []
-    /// The part of the tree to take.
+    /// The file or folder of the tree to download.
     ///
-    /// As with `cp`, it keeps its name if the destination is a folder or ends with a slash, and
-    /// otherwise takes the destination's. The root puts the tree's content into the destination.
+    /// As with `cp`, it is put inside a destination that is a folder or ends with a slash, and is
+    /// otherwise renamed to the destination. For the root, only the tree's content is written.
     package var subpath = TreePath.root
     /// The name that `subpath` has in a destination folder, if not its own.
     package var name: [UInt8]?
@@ -57,22 +60,23 @@ package struct MergeOptions {
     package var cache: UploadCache?
     /// Called for each entry that was saved beside a conflicting local one.
     package var conflict: (MergeConflict) -> Void = { _ in }
-    /// Called with other notices for the user.
+    /// Called with each notice for the user, except conflicts.
     package var note: (MergeNote) -> Void = { _ in }
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
-    /// Polled as often as `progress` is called.
+    /// Whether to abort the merge; polled for each entry, and about once per MiB.
     package var isCanceled: () -> Bool = { false }
 
-    /// Takes the whole tree, and replaces nothing.
+    /// Creates options that merge the whole tree and replace no local file.
     package init() {}
 
-    /// Whether a later step wrote a file in the folder that was uploaded.
+    /// Whether a file in the uploaded folder came from a later task that built on this one's files.
     func isOutdated(by local: FileStatus) -> Bool {
         comparison != nil && origins.isFromStep(after: group ?? author, local)
     }
 
-    /// Whether a download wrote a local file that the author has seen: an upload, or an ancestor's result.
+    /// Whether a downloaded local file may be replaced because the task started from it: it is an
+    /// unchanged upload, or an ancestor task's result.
     func yields(_ local: FileStatus) -> Bool {
         origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
             || ancestors.contains { origins.wasDownloaded(local, by: $0) }
@@ -91,13 +95,13 @@ package struct MergeConflict: Hashable, Sendable {
         case outwardLink
         /// The local file or a companion, such as a journal, is locked or has changed.
         case setInUse
-        /// The local journal was not sent to the task, and the task's journal has no data.
+        /// The local database journal was not uploaded, and the task's journal has no data.
         case unsentJournal
     }
 
     /// The local entry's path, starting with the destination.
     package var path: String
-    /// Where the tree's entry went.
+    /// The path of the conflict copy that holds the tree's entry.
     package var savedAs: String
     /// Why the local entry was kept.
     package var reason: Reason
@@ -111,15 +115,15 @@ package enum MergeNote: Hashable, Sendable {
     case companions([String], of: String, keptIn: String)
     /// A file or link that the task no longer has was moved below this folder.
     case withdrawn(String, keptIn: String)
-    /// A local file was left as it is, since a later step has written it.
+    /// A local file was not replaced: it came from a later task that built on this one's files.
     case outdated(String)
-    /// A local folder was left as it is, without the tree's entries at that path.
+    /// The tree's entries at this path were skipped, to protect a local folder such as a venv.
     case untouched(String, LocalOnlyFolder, TreePath)
     /// The tree's entry was not written through a local link that leaves the destination.
     case unfollowed(String, TreePath)
     /// A link was written that leads to nothing on this machine.
     case dangling(String, target: String)
-    /// A file was dated before `MergeOptions.editNanoseconds`.
+    /// A file's mtime was set to before a local edit, so that `make` sees the edit as newer.
     case backdated
     /// The merge failed; this file holds the part of a large file that had arrived.
     case partial(String)

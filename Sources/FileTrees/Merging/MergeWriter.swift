@@ -97,12 +97,13 @@ final class MergeWriter {
         return isSuperseded(local) || isOld(local) && cache?.recorded?.status ?? local == local
     }
 
-    /// Whether a local file or link may be replaced regardless of its ctime.
+    /// Whether a local file or link may be replaced no matter when it last changed.
     private func isSuperseded(_ local: FileStatus) -> Bool {
         options.force || isFromThisRun(local) || options.yields(local)
     }
 
-    /// Whether a local file came from this task or chunk, or was carried by another chunk.
+    /// Whether a local file was downloaded from this task or chunk, or from a sibling chunk that
+    /// only passed it on.
     private func isFromThisRun(_ local: FileStatus) -> Bool {
         isEarlierVersion(local)
             || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
@@ -119,7 +120,7 @@ final class MergeWriter {
         set?.isInUse { written.contains($0.fingerprint) || isSuperseded($0) || isOld($0) } ?? false
     }
 
-    /// The local companions that must be moved away when their main file is replaced.
+    /// The local companion files, such as journals, to move away when `path` is replaced.
     private func staleCompanions(in set: CompanionSet?, of path: TreePath)
         -> [CompanionSet.Companion]
     {
@@ -129,10 +130,10 @@ final class MergeWriter {
             if options.marks.deleted.contains(own) { return true }
             guard companion.isJournal else { return false }
             let isBrought = options.journals.contains(own)
-            // Leave this run's journals to live sync, if it is on, which removes them itself.
+            // Live sync, if it is on, itself removes the journals downloaded from this task.
             if isFromThisRun(companion.status) { return !isBrought && options.history == nil }
             guard options.origins.wasSent(companion.status) else { return true }
-            // Assume an unrequested journal was deleted; older nodes don't report that.
+            // Treat an unrequested journal as deleted by the task; older nodes don't report it.
             return !isBrought
                 && (path == options.subpath
                     || options.downloads?.matches(own, isFolder: false) == false)
@@ -225,7 +226,7 @@ final class MergeWriter {
         throw BesideNames.exhaustion(beside: name, in: parent)
     }
 
-    /// Backs up and removes an outward-pointing link that the task replaced.
+    /// Backs up and removes a link that points out of the destination and that the task replaced.
     private func setAside(
         _ link: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
     ) throws(FileTreeError) {
@@ -355,7 +356,7 @@ final class MergeWriter {
         cache?.replace(with: status)
     }
 
-    /// Replaces a local file that differs, unless its companion set is in use.
+    /// Replaces a local file that differs, unless it or a companion, such as a journal, is in use.
     private func overwrite(_ local: FileStatus, with incoming: IncomingEntry, isEarlier: Bool)
         throws(FileTreeError)
     {
@@ -367,7 +368,7 @@ final class MergeWriter {
         let isUnsent = !isEarlier && !origins.wasSent(local) && !isFromThisRun(local)
         let isUnsentJournal =
             isUnsent && set != nil && new.entry.path.holdsRows(sizeBytes: local.sizeBytes)
-        // Keep the local journal: the task never saw its rows, and its own is empty.
+        // Keep the local journal: its rows were never uploaded, and the task's journal is empty.
         if isUnsentJournal, !new.entry.path.holdsRows(sizeBytes: new.sizeBytes) {
             return try placeBeside(incoming, .unsentJournal)
         }
@@ -453,7 +454,7 @@ final class MergeWriter {
         throw BesideNames.exhaustion(beside: name, in: new.folder)
     }
 
-    /// Gives the entry its name; `false` if that is taken and may not be replaced.
+    /// Renames the temporary entry to `name`; `false` if `name` exists and may not be replaced.
     private func rename(
         _ new: NewEntry, to name: [UInt8], replaces: Bool
     ) throws(FileTreeError) -> Bool {

@@ -12,7 +12,7 @@ struct PartialFile {
     /// The final mode, applied last so that the owner can reopen the incomplete file.
     private let mode: mode_t
 
-    /// Smaller files are not resumed.
+    /// The smallest file whose download can be resumed.
     static let sizeBytesMin = 1 << 20
 
     /// The partial file's name for a target; uploads skip it like other temporary names.

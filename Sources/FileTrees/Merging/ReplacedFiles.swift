@@ -5,21 +5,22 @@ import Glibc
 /// Each download that needs one gets a timestamped folder there, with the files at their paths.
 package final class ReplacedFiles {
     private var folder: OutputFolder?
-    /// The backups that these are a part of, the folder that has them, and the names of this part.
+    /// If these backups go into another instance's folder: that instance, its destination, and the
+    /// path components of the subfolder.
     private var outer: (files: ReplacedFiles, destination: String, names: [String])?
 
-    /// The most numbered names for downloads in one second, or versions of one path.
+    /// The most numeric suffixes tried to make a backup folder's or file's name unique.
     private static let numberMax = 10_000
 
-    /// Creates nothing until a file is kept.
+    /// Prepares for backups; their folder is created on first use.
     package init() {}
 
-    /// Keeps files from outside a `destination` in a subfolder of its backups.
+    /// Backs up files from outside `destination` into the subfolder `names` of its backup folder.
     package init(_ names: [String], among files: ReplacedFiles, in destination: String) {
         outer = (files, destination, names)
     }
 
-    /// Keeps what a name holds now: as a hard link if it can, otherwise as a copy.
+    /// Backs up a file or link: as a hard link if possible, otherwise as a copy.
     ///
     /// - Parameters:
     ///   - name: The file or link.
@@ -35,7 +36,7 @@ package final class ReplacedFiles {
         try store(name, in: parent, as: names, below: destination).folder
     }
 
-    /// Like `keep`, and also returns the path of the backup; with `copies`, it makes no hard link.
+    /// Backs up a file or link, and returns the backup's location; `copies` forbids a hard link.
     func store(
         _ name: [UInt8], in parent: OutputFolder, as names: [ArraySlice<UInt8>],
         below destination: String, copies: Bool = false
@@ -62,7 +63,7 @@ package final class ReplacedFiles {
         }
     }
 
-    /// Backs up a file or link like `keep`, and removes it; `nil` (it stays) if it has changed.
+    /// Backs up and removes a file or link; returns `nil`, and leaves it, if its status changed.
     func move(
         _ name: [UInt8], being status: FileStatus, in parent: OutputFolder,
         as names: [ArraySlice<UInt8>], below destination: String

@@ -6,10 +6,10 @@ package struct ChangedFiles {
     package private(set) var paths: Set<TreePath> = []
     /// The changed paths whose content is still the input's.
     package private(set) var touched: Set<TreePath> = []
-    /// Changed paths of unchanged size, whose old content must be read from a tree.
+    /// Changed files that kept their size, so their content must be compared with the input's.
     private var undecided: Set<TreePath> = []
 
-    /// Walks the changes that the options select at `top`; reads only files that have kept their size.
+    /// Finds the changed outputs below `top`; reads only the files whose size is unchanged.
     package init(in top: String, options: PackOptions, among isOutput: (TreePath) -> Bool) throws {
         var baseline: StampReader?
         if case .changed(let path) = options.selection { baseline = StampReader(path: path) }
@@ -29,7 +29,9 @@ package struct ChangedFiles {
         }
     }
 
-    /// Adds the `undecided` paths that equal their input to `touched`; earlier `inputs` win.
+    /// Adds to `touched` the `undecided` files whose content equals their input's.
+    ///
+    /// Each is compared with the first tree of `inputs` that has its path.
     package mutating func compare(
         _ outputs: BlobDigest, with inputs: [BlobDigest],
         sourceOf: (BlobDigest) throws -> any BlobSource

@@ -5,10 +5,10 @@
 package struct CheckpointMarks: Hashable, Sendable {
     /// The inputs that the task deleted: topmost paths only, in order.
     package var deleted: [TreePath]
-    /// The first of the task's files and folders that ignore rules have left out, in order.
+    /// The first few of the task's paths that ignore rules excluded from the checkpoint, sorted.
     package var ignored: [TreePath]
 
-    /// The folder that is reserved for the marks in such a checkpoint.
+    /// The folder that holds the marks in a checkpoint of all of `/work`.
     package static let folder = TreePath(unchecked: Array(".magpie".utf8))
 
     private static let deletedFolder = folder.appending(ArraySlice("deleted".utf8))
@@ -34,7 +34,7 @@ package struct CheckpointMarks: Hashable, Sendable {
         entry.path == folder && entry.kind == .folder && entry.modifiedNanoseconds == 0
     }
 
-    /// Such as `'build' and 2 more`; `nil` when nothing was left out.
+    /// The ignored paths for a message, such as `'build' and 2 more`; `nil` if there are none.
     package var ignoredText: String? {
         ignored.reduce(into: PathTally()) { $0.add($1) }.text
     }

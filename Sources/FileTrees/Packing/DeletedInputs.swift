@@ -10,9 +10,9 @@ package struct DeletedInputs {
 
     private let countMax: Int
 
-    /// Compares the files as the task sees them at `top` with the inputs that `changes` names.
+    /// Compares the task's folder at `top` with its inputs: the baseline or overlay in `changes`.
     ///
-    /// - Throws: `FileTreeError` if a folder cannot be read, or there are more than `countMax`.
+    /// - Throws: `FileTreeError` if a folder cannot be read, or deletions exceed `countMax`.
     package init(in top: String, changes: PackSelection, countMax: Int = DeletedInputs.countMax)
         throws(FileTreeError)
     {
@@ -49,7 +49,7 @@ package struct DeletedInputs {
         }
     }
 
-    /// Finds deletions, recursing only into subfolders of `upper`, or all if it is `nil`.
+    /// Finds deleted inputs; in an overlay, recurses only into folders that the `upper` layer has.
     private mutating func compare(
         _ folder: Descriptor, at path: TreePath, with inputs: Descriptor, upper: Descriptor?
     ) throws(FileTreeError) {

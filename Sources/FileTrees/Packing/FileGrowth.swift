@@ -5,15 +5,15 @@
 struct FileGrowth {
     private var reader: ItemReader
 
-    /// How much of the former end is compared.
+    /// How many bytes before the file's previous end are compared with the stored version.
     private static let comparedSizeBytes = 64 << 10
-    /// This many short extents at a file's end are read again as one, which bounds its manifest.
+    /// At this many short trailing extents, they are reread as one, to bound the manifest's size.
     private static let shortCountMax = 64
 
-    /// `source` has the blobs that the stamps name.
+    /// Reads the files' previously stored content from `source`.
     init(_ source: any BlobSource) { reader = ItemReader(source) }
 
-    /// The extents to keep; none unless the file has grown.
+    /// The stamp's extents that the file still begins with; empty unless the file has grown.
     mutating func extents(
         of stamp: Stamp, in file: Descriptor, _ entry: TreeEntry, _ status: FileStatus
     )

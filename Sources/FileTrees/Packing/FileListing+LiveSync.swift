@@ -22,9 +22,9 @@ extension FileListing {
         }
     }
 
-    /// Marks the files whose last changes live sync missed because the program was cut short.
+    /// Marks the files whose last changes live sync missed because the program was interrupted.
     ///
-    /// Each is an empty file among the `CheckpointMarks`, and only the first few are marked.
+    /// Each mark is an empty file among the `CheckpointMarks`. Only the first few files get one.
     package mutating func markUnfinished(_ paths: Set<TreePath>) {
         let top = CheckpointMarks.unfinishedFolder
         items = items.filter { !top.contains($0.key) }
@@ -39,7 +39,7 @@ extension FileListing {
 extension CheckpointMarks {
     fileprivate static let unfinishedFolder = folder.appending(ArraySlice("unfinished".utf8))
 
-    /// The files that `FileListing.markUnfinished` has named in a tree.
+    /// The files that a tree marks as unfinished: live sync missed their last changes.
     package static func unfinished(in manifest: TreeManifest, from source: some BlobSource) throws
         -> PathTally
     {

@@ -4,15 +4,15 @@ package import Model
 package struct FolderSurvey: Sendable {
     /// What is at the path.
     package enum Finding: Sendable {
-        /// Nothing.
+        /// The path does not exist.
         case missing
-        /// A file or a link is at the path, or on the way to it.
+        /// The path, or one of its parents, is a file or a link.
         case notFolder
         /// A folder, with or without content.
         case folder
     }
 
-    /// The combined finding: `notFolder` if any path is one, `missing` only if all are.
+    /// What is at the surveyed paths: `notFolder` if any is no folder, `missing` only if all are.
     package private(set) var finding = Finding.missing
     /// Whether the folder has a file or a link, at any depth.
     package private(set) var hasFiles = false
@@ -22,7 +22,7 @@ package struct FolderSurvey: Sendable {
     package private(set) var fingerprint = BlobDigest(hashing: [])
     /// The most recently changed entry outside `setAside`, and its ctime since 1970.
     package private(set) var latestChange: (path: TreePath, nanoseconds: Int64)?
-    /// The status of each file that was to be set aside and exists.
+    /// The status of each existing file that the caller excluded from `fingerprint`.
     package private(set) var setAside: [TreePath: FileStatus] = [:]
     /// The most recently changed files outside `setAside`: all, or at least `recentFilesMin`.
     package private(set) var recentFiles: [TreePath: FileStatus] = [:]
@@ -30,7 +30,7 @@ package struct FolderSurvey: Sendable {
     /// `recentFiles` is trimmed to this count when it reaches twice as many.
     package static let recentFilesMin = 128
 
-    /// The time with which the kernel would stamp a change now, since 1970.
+    /// The timestamp that the kernel would give a file changed now, since 1970.
     package static var nowNanoseconds: Int64 { FileClock.now }
 
     /// Walks what is at `paths` below `top`, and follows no link on the way there or inside.
@@ -74,7 +74,7 @@ package struct FolderSurvey: Sendable {
         var parent = try OutputFolder.destination(top).file
         for name in path.names {
             guard let kind = parent.status(of: FileName(name))?.kind else {
-                // The folder may be in mid-replacement, so count its parent's change.
+                // The missing folder may be about to be replaced, so use its parent's ctime.
                 if isOneOfSeveral, let status = parent.status { noteChange(of: path, status) }
                 return nil
             }

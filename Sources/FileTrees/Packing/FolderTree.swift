@@ -41,7 +41,7 @@ package struct FolderTree: Sendable {
         }
     }
 
-    /// The root or a page; `nil` for any other blob.
+    /// The manifest's root blob or one of its pages; `nil` for any other digest.
     package func manifestBlob(_ digest: BlobDigest) -> [UInt8]? { manifest[digest] }
 
     /// Rebuilds a data blob from the folder, following no link; `nil` if it is not in the tree.

@@ -36,7 +36,7 @@ struct LinkAudit {
         }
     }
 
-    /// The result, once all entries are added.
+    /// The links whose targets are not in the tree; read it after adding all entries.
     var looseLinks: [LooseLink] {
         let paths = links.isEmpty ? [] : Set(paths)
         return links.filter {

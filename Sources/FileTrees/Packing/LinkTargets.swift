@@ -10,7 +10,7 @@ package struct LinkTargets {
     /// How many levels of links inside targets are followed; each level costs a walk.
     private static let roundsMax = 8
 
-    /// Takes a task's folder, and a selection that separates changed files from inputs.
+    /// Prepares to resolve links in a task's `folder`; `changes` tells changed files from inputs.
     ///
     /// `tops` are the folder's other paths in the container, besides `/work`.
     package init(in folder: String, changes: PackSelection, tops: [String] = []) {
@@ -46,7 +46,7 @@ package struct LinkTargets {
         return .matching(globs)
     }
 
-    /// The routes of the selected links whose targets should be added.
+    /// Resolves the links that `globs` match; returns those whose targets should be packed too.
     private func routes(
         ofLinksIn globs: DownloadGlobs, _ resolver: LinkResolver
     ) throws -> [LinkResolver.Route] {

@@ -5,7 +5,7 @@ import Glibc
 /// Folders with the same destination are merged, and missing parent folders are synthesized. Any
 /// other overlap of different files is a clash, unless one source outranks the others.
 final class MergedWalk {
-    /// Sources whose destination is still ahead, the nearest last.
+    /// The walkers not yet started, in descending order of their destination paths.
     private var waiting: [SourceWalker] = []
     private var active: [SourceWalker] = []
     private var previous: WalkItem?
@@ -42,7 +42,7 @@ final class MergedWalk {
         }
     }
 
-    /// The smallest current path of all walkers, after starting those that begin at it.
+    /// The next path in the merged order; also starts the walkers whose destination is that path.
     private func nextPath() -> TreePath? {
         if active.contains(where: { $0.current == nil }) { active.removeAll { $0.current == nil } }
         var least = active.lazy.compactMap { $0.current?.path }.min()

@@ -27,7 +27,7 @@ final class OverlayChanges {
         ]
     }
 
-    /// The upper folder at `path`, if it alone needs to be listed to find changes.
+    /// The overlay's upper folder at `path`, if listing it is enough to find all changes there.
     func listing(of path: TreePath) -> Descriptor? {
         levels.last.flatMap { $0.path == path && $0.isInPlace ? $0.upper : nil }
     }
@@ -61,7 +61,7 @@ final class OverlayChanges {
 }
 
 extension PathTally {
-    /// Counts the entries of `lower` that an overlay hides behind different ones of `upper`.
+    /// Counts the entries of an overlay's `lower` layer that differing `upper` entries hide.
     package init(of lower: String, hiddenBy upper: String) throws {
         self.init()
         var folders = [(path: TreePath.root, file: try OutputFolder.destination(lower).file)]

@@ -23,26 +23,26 @@ struct PackCoverage {
     /// Whether some blob has bytes that no extent covers.
     var hasGaps: Bool { uses.values.contains { $0.end < $0.sizeBytes } }
 
-    /// The blobs that are covered, and the size of the file content in them.
+    /// The blobs that the added extents cover entirely, and the size of the file content in them.
     var whole: (blobs: BlobSet, fileBytes: UInt64) {
         let covered = uses.lazy.filter { $0.value.end == $0.value.sizeBytes }
         return (BlobSet(keys: covered.map(\.key)), covered.reduce(0) { $0 + $1.value.fileBytes })
     }
 }
 
-/// What an upload for other users can reuse of an earlier one; computed without reading any file.
+/// Which earlier blobs a tree shared with other users can reuse; computed without reading files.
 ///
-/// A reader of a tree can read all of its blobs. So a pack is reused only if all its files are still there,
-/// and unchanged.
+/// A reader of a tree can read all of its blobs. So a pack is reused only if all its files are
+/// still in the upload, and unchanged.
 package struct SharedUploadPlan: Sendable {
-    /// The totals that packing would reach.
+    /// The entry count and size that the packed tree would have.
     package let total: TreeProgress
     /// The blobs to reuse.
     package let reusable: BlobSet
     /// The size of the files that must be read.
     package let newSizeBytes: UInt64
 
-    /// Walks the sources with the cache and the present blobs of `options`; throws at a limit.
+    /// Plans from the cache and `presentBlobs` of `options`; throws if a tree limit is exceeded.
     package init(of sources: [PackSource], options: PackOptions) throws {
         let walk = try SelectedWalk(sources, options: options)
         let cache = options.cache.map { StampReader(path: $0.path) }

@@ -1,7 +1,7 @@
 extension PackOptions {
     /// Widens the selection of a folder, so that no database is packed without its journals.
     ///
-    /// Among changed files, a journal with data also brings its database. The filter is replaced.
+    /// If changed files are selected, a journal with data adds its database too. Replaces `filter`.
     package mutating func completeDatabases(in folder: String) throws {
         let takesDatabases: Bool
         switch selection {

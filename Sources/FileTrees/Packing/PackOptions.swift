@@ -26,7 +26,7 @@ package struct PackSource: Hashable, Sendable {
     var outranksOthers = false
     /// Whether the source's files count as Git-ignored.
     var isIgnored = false
-    /// What is sent as a file instead of the local entry.
+    /// If set, these bytes are packed as a file in place of the local entry at `path`.
     var content: [UInt8]?
 
     /// Describes a source.
@@ -47,7 +47,7 @@ package struct PackSource: Hashable, Sendable {
 package enum PackSelection: Sendable {
     /// Everything.
     case all
-    /// What is new or changed since the unpacker wrote this baseline; everything if it is missing.
+    /// The entries changed since unpacking, by the stamps in `baseline`; all if that is missing.
     case changed(baseline: String)
     /// What is new or changed in an overlay of `upper` over `inputs`, mounted at the source.
     case overlaid(inputs: String, upper: String)
@@ -86,29 +86,29 @@ package struct PackOptions {
     package var sizeBytesMax = TreeLimits.sizeBytesMax
     /// The entry limit, capped by `TreeLimits`.
     package var entryCountMax = TreeLimits.entryCountMax
-    /// Takes the blobs with the files' content, so that the packer's sink gets only the manifest.
+    /// If set, receives the file data blobs, and the packer's own sink gets only the manifest.
     var contentSink: (any BlobSink)?
     /// The upload cache, read while packing and replaced on success.
     package var cache: UploadCache?
     /// The cached blobs that the receiver already has.
     package var presentBlobs = BlobSet()
-    /// Whether the result says if a reused pack has content that is not in the tree.
+    /// Whether to check reused packs for data outside the tree (`PackResult.hasPartialPack`).
     package var auditsPacks = false
-    /// The source of `presentBlobs`; if set, a file that has grown is read only from its former end.
+    /// Reads `presentBlobs`; if set, only the appended part of a grown file is packed anew.
     package var growthSource: (any BlobSource)?
     /// Files that can change without a change of status, and so bypass the cache.
     package var uncachedPaths: Set<TreePath> = []
     /// The modification time that every folder gets instead of its own, since 1970.
     package var folderNanoseconds: Int64?
-    /// Whether the result lists `looseLinks`.
+    /// Whether the result lists the links whose targets are not in the tree.
     package var auditsLinks = false
     /// The absolute paths at which the tree's root will be unpacked.
     package var rootPaths: [String] = []
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
-    /// Called with the size of each file before it is read; a cached file is not.
+    /// Called with each file's size before the file is read; not called for cached files.
     package var willRead: (UInt64) -> Void = { _ in }
-    /// Polled as often as `progress` is called, and for entries that are left out.
+    /// Whether to abort packing; polled for each entry, even a skipped one, and about once per MiB.
     package var isCanceled: () -> Bool = { false }
 
     /// Packs everything, without a cache.
@@ -125,14 +125,14 @@ package struct PackResult: Sendable {
     package var skippedCount: Int
     /// The first files that were deleted between being listed and being read.
     package var vanished: [TreePath]
-    /// How many files vanished in all.
+    /// How many files in all were deleted between being listed and being read.
     package var vanishedCount: Int
-    /// The ignored files of a project that changed while they were read, or could not be read.
+    /// The Git-ignored files that changed while they were read, or could not be read.
     package var unsteady = PathTally()
     /// The links whose targets are not in the tree, if the options ask for them.
     package var looseLinks: [LooseLink]
     /// The size of the files that the cache supplied.
     package var reusedSizeBytes: UInt64
-    /// Whether a reused pack has content that is not in the tree, if the options ask for that.
+    /// Whether a reused pack has data that is not in the tree; set only with `auditsPacks`.
     package var hasPartialPack = false
 }

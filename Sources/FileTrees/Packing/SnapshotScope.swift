@@ -1,11 +1,11 @@
-/// Which files a snapshot of a running task takes, and its text in a request between nodes.
+/// Which files a snapshot of a running task includes; sent between nodes as text.
 package struct SnapshotScope: Equatable, Sendable {
     /// The file or folder; `nil` for all outputs so far.
     package let path: TreePath?
-    /// Whether the snapshot is a round of `--follow`, which takes only outputs, even below `path`.
+    /// Whether the snapshot is for `--follow`, and so includes only outputs, even below `path`.
     package let isFollowed: Bool
 
-    /// Begins the text of a followed snapshot; no path in `/work` begins so.
+    /// The prefix that encodes `isFollowed` in `text`; no path in `/work` starts with it.
     private static let mark = "//follow/"
 
     /// Describes a snapshot.
@@ -13,7 +13,7 @@ package struct SnapshotScope: Equatable, Sendable {
         (self.path, self.isFollowed) = (path, isFollowed)
     }
 
-    /// Reads `text`.
+    /// Parses the wire form that the property `text` produces.
     package init(_ text: String?) throws(FileTreeError) {
         isFollowed = text?.utf8.starts(with: Self.mark.utf8) == true
         let rest = text?.utf8.dropFirst(isFollowed ? Self.mark.utf8.count : 0)
@@ -24,7 +24,7 @@ package struct SnapshotScope: Equatable, Sendable {
         path = try TreePath(String(decoding: rest, as: UTF8.self))
     }
 
-    /// The form that nodes send; only release 0.6.0 and later read that of a followed snapshot.
+    /// The wire form of the scope; with `isFollowed`, only release 0.6.0 and later can parse it.
     package var text: String? { isFollowed ? "\(Self.mark)\(path ?? .root)" : path?.description }
 }
 

@@ -8,7 +8,7 @@ struct WalkItem {
     /// The folder against which `name` is resolved.
     var folder: Descriptor
     var name: FileName
-    /// Whether to follow `name` if it is a link: only for a source, or if `leadsElsewhere`.
+    /// Whether to dereference `name`: only for a source's root, or a link whose target is not sent.
     var follows: Bool
     fileprivate var shared: SharedSource
     /// Whether the entry is Git-ignored but sent with a project.
@@ -71,7 +71,7 @@ final class SourceWalker {
         let folder: Descriptor
         var listing: FolderListing
         var rules: IgnoreRules?
-        /// Whether the folder was yielded; a searched one waits for a match inside it.
+        /// Whether the folder was yielded; one that is only searched is yielded at its first match.
         var isYielded: Bool
         var ahead = StatusBatch()
 
@@ -89,7 +89,7 @@ final class SourceWalker {
     /// The entry that the walk is at; `nil` at the end.
     private(set) var current: WalkItem?
     private var levels: [Level] = []
-    /// The next entry, held back while its searched parent folders are yielded.
+    /// The next entry, held back until its parent folders have been yielded.
     private var found: WalkItem?
     private let isUntrusted: Bool
     private let changes: OverlayChanges?
@@ -205,7 +205,7 @@ final class SourceWalker {
             try item.tolerateChange(isUntrusted)
             if isUntrusted { return }
         }
-        // Yield a folder beyond the depth limit unsearched, so that it gets refused.
+        // Yield a folder beyond the depth limit without entering it, so that packing rejects it.
         let isSearched = verdict == .search || (!isUntrusted && DownloadNames.holdsOurs(item))
         guard isSearched, levels.count <= TreeLimits.depthMax else { return found = item }
         try enter(item, isYielded: false)

@@ -42,7 +42,7 @@ package enum TreePacker {
         return walk.total
     }
 
-    /// Lists the files and links that `pack` would take, without reading any.
+    /// Lists the files and links that `pack` would include, without reading any.
     package static func forEachFile(
         of sources: [PackSource], options: PackOptions, _ body: (TreePath) -> Void
     ) throws {
@@ -166,7 +166,7 @@ private final class EntryPacker {
         return true
     }
 
-    /// Reads only a file's initial size, so that a growing file can't exceed task limits.
+    /// Packs a file only up to its size when opened, so a growing file can't exceed task limits.
     private func read(_ item: WalkItem, as entry: TreeEntry, after stamp: Stamp?) throws {
         guard let file = item.folder.openFile(item.name, follows: item.follows) else {
             return try skip(item)

@@ -1,6 +1,6 @@
 /// An upload's size, broken down by top-level entry; computed without reading any file.
 package struct UploadSizes: Sendable {
-    /// The totals that packing would reach.
+    /// The entry count and size that the packed tree would have.
     package let total: TreeProgress
     /// The size of the uncached files in each top-level entry, largest first.
     package let parts: [(path: TreePath, sizeBytes: UInt64)]

@@ -6,13 +6,13 @@ package import Model
 package struct RankPart {
     /// Metadata that the merge needs besides the files.
     package struct Notes: Hashable, Sendable {
-        /// What the folder held at the start; `nil` when an older release started the container.
+        /// The folder's entries when the rank started; `nil` if an older release started it.
         package var initial: [TreePath: EntryVersion]?
-        /// Unchanged initial entries, left out because rank 0 has them too.
+        /// The entries unchanged since the rank started; left out because rank 0 has them too.
         package var omitted: Set<TreePath> = []
-        /// The rank's latest moves, oldest first.
+        /// The rank's latest folder renames and removals, oldest first.
         package var moves: [FolderMove] = []
-        /// The folders beside the checkpoint in which the rank has written.
+        /// The folders outside the checkpoint folder in which the rank has written.
         package var outside: Set<TreePath> = []
         /// How the program ended; `nil` while it runs.
         package var end: End?
@@ -39,12 +39,12 @@ package struct RankPart {
         package var cut: WallTime
         /// Whether the node had asked the program to stop.
         package var wasStopped = false
-        /// When the folder last changed, logs aside.
+        /// When the checkpoint folder last changed, not counting log files.
         package var changed: WallTime
         /// A file that the program may have left half-written.
         package var doubtfulFile: TreePath?
 
-        /// Describes an end.
+        /// Describes how a rank's program ended.
         package init(_ trust: Trust, cut: WallTime, changed: WallTime, doubtfulFile: TreePath?) {
             (self.trust, self.cut, self.changed) = (trust, cut, changed)
             self.doubtfulFile = doubtfulFile
@@ -57,7 +57,7 @@ package struct RankPart {
     package var notes: Notes
 
     private static let notesPath = TreePath(unchecked: Array(".magpie-rank-notes".utf8))
-    /// The notes' size limit: enough for the most entries, at ordinary path lengths.
+    /// The size limit of the encoded notes: enough for the largest tree, at ordinary path lengths.
     private static let notesSizeBytesMax: UInt64 = 512 << 20
 
     /// Creates a part from its files and notes.

@@ -16,7 +16,7 @@ struct RoundMoves {
         var move: FolderMove
         /// The ranks that made this same move, lowest first; it is applied once.
         var ranks: [Int]
-        /// Whether the first rank recreated the folder after moving it.
+        /// Whether the lowest rank that moved the folder then recreated it at its old path.
         let isRemade: Bool
         let isRefilled: Bool
 
@@ -63,12 +63,12 @@ struct RoundMoves {
         }
     }
 
-    /// Applies the moves to the last round's folder.
+    /// Applies this round's folder renames and removals to the last round's merged listing.
     func apply(to listing: inout FileListing) {
         for entry in shared { entry.move.apply(to: &listing.items) }
     }
 
-    /// The first rename of one of these folders that another rank made.
+    /// The first rename of any of `folders` that `rank` did not make itself.
     func rename(among folders: Set<TreePath>, notBy rank: Int) -> FolderMove? {
         shared.first {
             !$0.ranks.contains(rank) && $0.move.destination != nil
@@ -87,7 +87,7 @@ struct RoundMoves {
         }
     }
 
-    /// Traces a rank's file through other ranks' moves; a `nil` time means before all of them.
+    /// Where a rank's file is after other ranks' folder moves; a `nil` time precedes all moves.
     func fate(of path: TreePath, of rank: Int, written time: Int64?) -> Fate {
         let foreign = shared.filter { !$0.ranks.contains(rank) }
         let hits = foreign.indices.filter { foreign[$0].move.source.contains(path) }

@@ -35,7 +35,7 @@ package struct SharedFolder {
 
     /// The merged folder, once `finish` has made it.
     package private(set) var listing: FileListing
-    /// What the next round starts from.
+    /// Each rank's folder state, against which the next round finds changes.
     package private(set) var memory: Memory
     /// Whether anything but the times of folders has changed.
     package private(set) var hasChanges = false
@@ -48,11 +48,11 @@ package struct SharedFolder {
     /// Why the folder must not count as a checkpoint.
     package private(set) var obstacle: Obstacle?
 
-    /// Whether this is the first round, in which rank 0 supplies the initial files.
+    /// Whether this is the first round, which also takes the files that rank 0 has not changed.
     private let isFirst: Bool
     private var moves = RoundMoves()
     private var written: [Change] = []
-    /// Unchanged entries that the merged folder gets if it lacks them.
+    /// Rank 0's unchanged entries, which are the base of the merged folder in the first round.
     private var inherited: [FileListing.Item] = []
     private var carried: [FileListing.Item] = []
     private var removed: [TreePath] = []
@@ -66,7 +66,7 @@ package struct SharedFolder {
         isFirst = last == nil
     }
 
-    /// Takes a rank's part; ranks come in rising order.
+    /// Adds a rank's folder snapshot to the merge; call it in ascending rank order.
     package mutating func add(_ part: RankPart, of rank: Int, from source: some BlobSource) throws {
         let (notes, initial) = (part.notes, part.notes.initial ?? [:])
         let before = memory.ranks[rank] ?? Memory.Rank(versions: initial)

@@ -15,15 +15,17 @@ final class DownloadLedger {
     private var unsaved: [UInt64: ByteWriter] = [:]
     private var unsavedCount = 0
 
-    /// A full shard drops its older half; all shards hold two million records of each kind.
+    /// The size at which a shard drops its older half.
+    ///
+    /// Together, the shards hold two million file records and as many extent records.
     static let shardSizeBytesMax = 512 << 10
     private static let shardCount: UInt64 = 64
-    /// The shard of what is known about whole runs; those before it are for files and extents.
+    /// The index of the shard for facts about whole tasks; lower shards hold files and extents.
     private static let factShard = 2 * shardCount
     private static let recordSizeBytes = 16
     private static let unsavedCountMax = 4_096
 
-    /// Without a folder, the records last as long as this object.
+    /// Opens the ledger in `folder`; with `nil`, the records are kept only in memory.
     init(folder: String?) {
         self.folder = folder
     }

@@ -10,7 +10,7 @@ package final class FileOrigins {
         package let nanoseconds: Int64
     }
 
-    /// The author recorded for unchanged uploads, which any result may replace.
+    /// Recorded in place of a task for a downloaded, unchanged input; any result may replace it.
     static let uploadAuthor = "unchanged upload"
 
     private let upload: UploadCache?
@@ -22,7 +22,7 @@ package final class FileOrigins {
         return files
     }()
 
-    /// Reads nothing until it is asked.
+    /// Creates the lookup; the cache and the ledger are read on first use.
     ///
     /// - Parameters:
     ///   - upload: The cache as the task's upload left it.
@@ -69,7 +69,7 @@ package final class FileOrigins {
             && !wasDownloaded(status)
     }
 
-    /// Records a fact about downloads, unless it has a value already; returns whether it has this one.
+    /// Stores `value` under the key `fact` if that is unset; returns whether it now equals `value`.
     @discardableResult
     package func claim(_ fact: String, as value: String = "") -> Bool {
         if let known = ledger.value(ofFact: Self.hash(fact)) { return known == Self.hash(value) }
@@ -77,10 +77,10 @@ package final class FileOrigins {
         return true
     }
 
-    /// Whether `claim` has recorded a fact.
+    /// Whether the download ledger has a value for the key `fact`.
     package func knows(_ fact: String) -> Bool { ledger.value(ofFact: Self.hash(fact)) != nil }
 
-    /// Records that a task started from the files of others.
+    /// Records that `task` started from the output files of `ancestors`.
     package func noteAncestors(_ ancestors: [String], of task: String) {
         for ancestor in ancestors { claim("\(Self.hash(task)) follows \(ancestor)") }
     }

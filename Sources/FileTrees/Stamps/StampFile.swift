@@ -65,7 +65,7 @@ final class StampWriter {
 
     convenience init(path: String) { self.init(path: path, draft: nil) }
 
-    /// With `draft`, that is the temporary file, and it stays if there is no commit.
+    /// Starts a stamp file; `draft`, if set, is the temporary file, and is kept if never committed.
     init(path: String, draft: String?) {
         (self.path, keepsDraft) = (path, draft != nil)
         temporary = FileName(

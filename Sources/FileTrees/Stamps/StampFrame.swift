@@ -6,12 +6,12 @@ struct Stamp: Hashable, Sendable {
     var status: FileStatus
     /// The blob ranges that hold the content.
     ///
-    /// Empty in a baseline, and if the file could be edited without changing `status`.
+    /// Empty in an unpacked folder's baseline, or if an edit could leave `status` unchanged.
     var extents: [Extent] = []
     /// Whether the file was uploaded although Git ignores it; Git then has no copy of it.
     var isIgnored = false
 
-    /// The most extents of a file of any size that a tree may have.
+    /// The most extents of one file: enough for the largest file that a tree may have.
     static let extentCountMax =
         TreeLimits.dataSizeBytesMax / UInt64(FileSplitter.pieceSizeBytesMin) + 1
 
@@ -27,7 +27,7 @@ struct StampFrame {
     private var writer = ByteWriter()
     private var extents = ExtentEncoder()
 
-    /// Enough for a stamp with `Stamp.extentCountMax`.
+    /// The largest frame: enough for one stamp with the maximum number of extents.
     static let sizeBytesMax: UInt64 = 1 << 30
     /// The mode bit that stores `isIgnored`; older clients see such a file as changed.
     private static let ignoredBit: UInt32 = 1 << 20

@@ -7,7 +7,7 @@ package import Model
 /// or unwritable cache only costs time.
 package struct UploadCache: Sendable {
     let path: String
-    /// Where an upload writes the next cache, if an interrupted one is to leave its part behind.
+    /// The file in which a resumable upload builds the next cache; it survives an interruption.
     private(set) var draft: String?
 
     /// Uses the cache file at `path`, whose folder must exist.
@@ -15,7 +15,7 @@ package struct UploadCache: Sendable {
         self.path = path
     }
 
-    /// This cache with the files that an interrupted upload has read; the next one can be resumed too.
+    /// Merges in the stamps that an interrupted upload left; returns a cache for resumable uploads.
     package func resumed() -> UploadCache {
         var cache = self
         let draft = "\(path).draft"
@@ -42,7 +42,7 @@ package struct UploadCache: Sendable {
         unlink(temporary)
     }
 
-    /// All blobs of `ReusableBlobs`.
+    /// All blobs in the cache that are worth reusing.
     package func blobs() -> [BlobDigest] { ReusableBlobs(in: self).next(atLeast: .max) }
 }
 

@@ -6,7 +6,7 @@ import Glibc
 /// On a cold disk or a network file system, most of a walk's time is the wait for these.
 struct StatusBatch {
     private var names: [ArraySlice<UInt8>] = []
-    /// Empty for a batch that is too small for a second thread.
+    /// Each name's `stat` result; empty if the batch is too small to read in parallel.
     private var statuses: [stat?] = []
     private var position = 0
 
@@ -32,7 +32,7 @@ struct StatusBatch {
         }
     }
 
-    /// The next name; without a status, the caller reads that itself, and so learns of any error.
+    /// The next name; if its status is `nil`, the caller must call `stat` and handle any error.
     mutating func next() -> (name: ArraySlice<UInt8>, status: stat?)? {
         guard position < names.count else { return nil }
         defer { position += 1 }

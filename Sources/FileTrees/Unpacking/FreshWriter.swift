@@ -1,7 +1,7 @@
 import CShims
 import Glibc
 
-/// Writes a tree into a folder that nobody else uses yet, and records a baseline.
+/// Writes a tree into an unused folder, and records stamps (a baseline) to detect later changes.
 final class FreshWriter {
     private let folders: FolderStack
     private let owner: FileOwner?

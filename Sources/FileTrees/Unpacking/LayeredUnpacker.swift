@@ -87,7 +87,7 @@ package final class LayeredUnpacker {
     /// Whether any tree has put an entry at a path.
     package func has(_ path: TreePath) -> Bool { MergeHistory.exists(path, in: folder) }
 
-    /// Writes the folder's baseline, if the options ask for one.
+    /// Writes the stamps by which later changes are detected, if `baselinePath` is set.
     package func finish() throws {
         guard let baseline = options.baselinePath.map(StampWriter.init) else { return }
         var walkOptions = PackOptions()

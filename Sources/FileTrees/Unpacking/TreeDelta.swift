@@ -8,14 +8,15 @@ package struct TreeDelta {
     package private(set) var size = TreeProgress()
     /// Whether the trees share enough to make reusing the old one worthwhile.
     package private(set) var isWorthwhile = false
-    /// The pages of the new tree that hold the layer's entries; the whole manifest is valid.
+    /// The new tree's manifest pages that hold the layer's entries; all pages were validated.
     private(set) var pages: [BlobDigest] = []
     /// For each entry of `pages` in order, whether the layer has it.
     private(set) var isWritten: [Bool] = []
     /// The roots of the subtrees that only the old tree has, in order.
     private(set) var removed: [TreePath] = []
 
-    /// Reuse needs the trees to share this much `weight`, and a quarter of the old tree.
+    /// The least `weight` that the trees must share for reuse; they must also share a quarter of
+    /// the old tree.
     private static let sharedWeightMin: UInt64 = 1 << 20
 
     /// Compares a tree with one that is unpacked.
@@ -27,7 +28,7 @@ package struct TreeDelta {
         let changed =
             before.filter { !newRuns.contains($0.pages) }
             + after.filter { !oldRuns.contains($0.pages) }
-        // The folders above a run's entries are in that run, or above its first entry.
+        // Each parent folder of a page run's entries is in the run, or contains its first entry.
         let folders = Set(
             changed.flatMap {
                 sequence(first: $0.first.parent, next: \.parent).prefix { !$0.isRoot }
@@ -50,7 +51,7 @@ package struct TreeDelta {
         var changed = TreeProgress()
         /// The new tree's folders above the current path.
         var above: [(path: TreePath, index: Int)] = []
-        /// The last path that the new tree removes or has as a non-folder.
+        /// The latest visited path that the new tree removes, or where it has a file or link.
         ///
         /// It already hides the old tree's entries below it, so they need no whiteout.
         var hiding: TreePath?
@@ -91,12 +92,12 @@ package struct TreeDelta {
     }
 }
 
-/// A page that begins with an entry, and the following pages that begin inside a file.
+/// Consecutive manifest pages: the first starts with an entry, the rest amid a file's extents.
 private struct PageRun {
     let first: TreePath
     var pages: ArraySlice<BlobDigest>
 
-    /// Splits a manifest into runs, and validates it.
+    /// Splits a manifest's pages into `PageRun`s, and validates the manifest.
     static func all(of manifest: TreeManifest, from source: some BlobSource) throws -> [PageRun] {
         var validator = ManifestValidator(
             sizeBytes: manifest.tree.sizeBytes, entryCount: manifest.tree.entryCount)
@@ -115,7 +116,7 @@ private struct PageRun {
         return runs
     }
 
-    /// The run in which a path is, or would be.
+    /// The run of manifest pages that contains `path`, or would contain it in sort order.
     static func holder(of path: TreePath, among runs: [PageRun]) -> PageRun? {
         var (low, high) = (0, runs.count)
         while low < high {
@@ -126,7 +127,7 @@ private struct PageRun {
     }
 }
 
-/// Reads the entries of whole runs, each with what identifies its content.
+/// Iterates over the entries in manifest pages, each with a summary of its extents for comparison.
 private final class PageEntries {
     struct Version: Equatable {
         var entry: TreeEntry

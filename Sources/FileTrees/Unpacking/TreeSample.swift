@@ -11,7 +11,7 @@ package struct TreeSample: Sendable {
     private static let pathSizeBytesUsual = 224
     private static let countMax = 64
 
-    /// Reads only pages.
+    /// Samples a tree from its manifest pages, without reading file data.
     package init(of manifest: TreeManifest, from source: some BlobSource) throws {
         var best: [PageSummary.Candidate] = []
         try manifest.forEachSummary(from: source) { page in

@@ -16,7 +16,7 @@ package struct FileOwner: Hashable, Sendable {
 package struct UnpackOptions {
     /// The owner of all entries; the folder itself is left alone.
     package var owner: FileOwner?
-    /// Where to write the baseline for `PackSelection.changed`.
+    /// Where to write the entries' stamps, from which `PackSelection.changed` later finds changes.
     ///
     /// Any later `chown` or `chmod` of an entry counts as a change.
     package var baselinePath: String?
@@ -24,7 +24,7 @@ package struct UnpackOptions {
     package var delta: TreeDelta?
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
-    /// Polled as often as `progress` is called.
+    /// Whether to abort unpacking; polled for each entry, and about once per MiB.
     package var isCanceled: () -> Bool = { false }
 
     /// Unpacks as the calling user, without a baseline.

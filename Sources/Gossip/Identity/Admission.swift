@@ -22,7 +22,7 @@ package struct Admission: Hashable, Sendable {
         return writer.bytes
     }
 
-    /// What the admitter signs.
+    /// The bytes that the sponsor signs.
     var statement: [UInt8] {
         var writer = ByteWriter()
         writer.raw("magpie-admission-1".utf8)

@@ -9,9 +9,9 @@ import Model
 struct DuplicateDetector: Sendable {
     /// What `Membership` does next; actions are performed in order.
     enum Action {
-        /// Send `query` to this address.
+        /// Ask whether another process with this node's key runs at this address.
         case query(PeerAddress)
-        /// Send `answer` to this address.
+        /// Answer a possible duplicate's query with this process's age.
         case answer(nonce: UInt64, PeerAddress)
         /// No earlier process answered at this node's former address: start normally.
         case start
@@ -45,7 +45,7 @@ struct DuplicateDetector: Sendable {
     private(set) var refusers: Set<NodeID> = []
     /// The other process's address, as reported in the latest refusal.
     private var reportedAddress: PeerAddress?
-    /// Limits queries and answers together.
+    /// The shared rate limit for queries and answers sent to possible duplicates.
     private var messageLimit: RateLimit
 
     /// The cap on reported process ages: a century.
@@ -63,7 +63,7 @@ struct DuplicateDetector: Sendable {
     /// Whether the node waits for an earlier process to answer; it does nothing else meanwhile.
     var isCheckingAtStartup: Bool { startupCheck != nil }
 
-    /// When the check next needs `continueStartupCheck`.
+    /// When the startup check for a duplicate next queries or times out.
     var nextDeadline: Instant? { startupCheck.map { min($0.nextQuery, $0.endsAt) } }
 
     /// Starts the startup check if this node's stored address has changed.
@@ -76,7 +76,7 @@ struct DuplicateDetector: Sendable {
         }
     }
 
-    /// Queries the former address again, or ends the wait.
+    /// Queries this node's former address for a duplicate again, or ends the check on timeout.
     mutating func continueStartupCheck(context: NodeContext) -> [Action] {
         guard let check = startupCheck else { return [] }
         guard check.endsAt > context.now else {
@@ -135,7 +135,7 @@ struct DuplicateDetector: Sendable {
         return [.query(address)]
     }
 
-    /// Forgets the refusal of a member that has answered a probe or was evicted.
+    /// Forgets that a member refused this process; call it when the member acks or is evicted.
     mutating func forgetRefusal(by member: NodeID) { refusers.remove(member) }
 
     /// Queries a possible duplicate again each probe round, in case it was unreachable.

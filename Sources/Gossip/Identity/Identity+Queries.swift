@@ -5,7 +5,7 @@ extension Identity {
     /// The cluster; `nil` until this node belongs to one.
     var cluster: ClusterID? { ring?.cluster }
 
-    /// Whether another holder of this node's key has rotated it.
+    /// Whether another process with this node's key has rotated it, invalidating this one's key.
     var isSuperseded: Bool { ring.map { $0[id] != nil && $0[id] != key.publicKey } ?? false }
 
     /// The current key of a node that is admitted and not evicted.

@@ -46,7 +46,7 @@ struct Identity: Sendable {
     private(set) var ring: KeyRing?
     /// The lock's voters, as far as this node knows.
     private var voters: Set<NodeID> = []
-    /// The change that has evicted this node, by name or by voiding its admission.
+    /// The key-ring change that evicted this node, explicitly or by voiding its admission.
     private(set) var ownEviction: KeyRingChange?
     /// A digest of all key-ring changes that this node knows.
     private(set) var fingerprint: UInt64 = 0
@@ -93,10 +93,9 @@ struct Identity: Sendable {
 
     // MARK: Admissions
 
-    /// Whether this node may admit a joiner.
+    /// Whether this node may admit a joiner, which it may unless its key is being rotated.
     ///
-    /// Not during a key rotation: the rotation lists the nodes that the old key admitted, and would
-    /// omit the joiner.
+    /// A rotation lists the nodes that the old key admitted, and would omit the joiner.
     func mayAdmit(at now: Instant) -> Bool { admissionsPausedUntil <= now }
 
     /// Signs a joiner's admission and adds it to the ring; `nil` when the ring refuses it.
@@ -162,7 +161,7 @@ struct Identity: Sendable {
         return ring.verify(signature, of: statement, byFormer: signer) ? .ignore : .forged
     }
 
-    /// Applies and persists a committed change; `nil` when it was known.
+    /// Applies and persists a committed key-ring change; `nil` if it was already applied.
     mutating func apply(
         _ certificate: KeyRingChangeCertificate, emit: (GossipEffect) -> Void
     ) -> Change? {
@@ -213,13 +212,13 @@ struct Identity: Sendable {
         return rotation
     }
 
-    /// Forgets the planned key, and resumes admissions.
+    /// Ends a key rotation: forgets the pending new key, and resumes admitting joiners.
     mutating func endRotation() {
         nextKey = nil
         admissionsPausedUntil = .zero
     }
 
-    /// Switches to the planned key, if the ring names it as this node's.
+    /// Switches to the pending new key, if the key ring lists it as this node's current key.
     mutating func completeRotation() -> Rotation {
         guard let current = ring?[id], current != key.publicKey else { return .unchanged }
         guard let next = nextKey, next.publicKey == current else { return .superseded }

@@ -28,7 +28,7 @@ struct Inquiry: Sendable {
 struct Inquiries: Sendable {
     private var active: [NodeID: Inquiry] = [:]
 
-    /// The most concurrent inquiries; beyond it, a new instance's next message retries.
+    /// The most concurrent inquiries; a refused one is retried at the new instance's next message.
     static let activeMax = 256
 
     var count: Int { active.count }

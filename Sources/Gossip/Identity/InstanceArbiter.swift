@@ -9,7 +9,7 @@ struct InstanceArbiter: Sendable {
     /// Whether a new instance is accepted.
     enum Decision {
         case accept
-        /// Not yet; send these challenges, if any.
+        /// The instance is not accepted yet; send these challenges, if any.
         case wait([Outgoing])
     }
 
@@ -20,20 +20,20 @@ struct InstanceArbiter: Sendable {
         case send(Outgoing)
         /// Accept this process instance of the node.
         case accept(BootID, of: NodeID, PeerSession.Proof)
-        /// Record the original's answer, and forget the other instances.
+        /// Record that the original instance replied, and forget the node's other instances.
         case confirm(AuthenticPacket)
         /// Count a duplicate, and send it a `refusal` if its address is known.
         case reject(BootID, of: NodeID, at: PeerAddress?)
-        /// Apply the alive message that was waiting for the inquiry.
+        /// Apply the new instance's alive message, held while the original was being checked.
         case adopt(AliveStatement)
-        /// Request the node's alive message, if the table's is from another instance.
+        /// Request the node's alive message, if the stored one is from another process instance.
         case refresh(NodeID)
     }
 
     /// The pending liveness checks of original instances.
     private(set) var inquiries = Inquiries()
 
-    /// When an inquiry next needs `timeOut`.
+    /// When a liveness check of an original instance is next retried or times out.
     var nextDeadline: Instant? { inquiries.nextDue }
 
     // MARK: New instances
@@ -50,7 +50,7 @@ struct InstanceArbiter: Sendable {
             switch proof.channel {
             case .datagram:
                 proof.source == original.address || proof.source == sessions[node]?.source
-            // A stream challenge goes to the member table's address, so compare that.
+            // Stream challenges are sent to the address in the member table, so compare that one.
             case .stream: table.address(of: node) == original.address
             }
         guard !isAtSameAddress else { return .accept }
@@ -59,7 +59,7 @@ struct InstanceArbiter: Sendable {
             inquire(about: node, original, sessions: sessions, context: &context, emit: emit))
     }
 
-    /// Decides on an alive message, which may come from another instance than the known one.
+    /// Decides whether to accept an alive message, which may be from a new process instance.
     mutating func arbitrate(
         _ alive: AliveStatement, sessions: inout PeerSessions, table: MemberTable, key: NodeKey,
         context: inout NodeContext, emit: (GossipEffect) -> Void
@@ -83,7 +83,7 @@ struct InstanceArbiter: Sendable {
 
     // MARK: Inquiries
 
-    /// Ends an inquiry in favour of the original; `nil` when the packet does not answer one.
+    /// Ends a liveness check that the original instance answered; `nil` for any other packet.
     mutating func originalAnswered(
         _ packet: AuthenticPacket, sessions: PeerSessions, at now: Instant
     ) -> [Action]? {
@@ -131,7 +131,7 @@ struct InstanceArbiter: Sendable {
         return actions + [.refresh(inquiry.node)]
     }
 
-    /// Ends the inquiry about a node without an outcome.
+    /// Cancels the liveness check of a node's original process instance.
     mutating func cancel(_ node: NodeID) { inquiries.end(node) }
 
     /// Restarts all timeouts after this process was stalled: answers may be waiting unread.
@@ -155,7 +155,7 @@ struct InstanceArbiter: Sendable {
             via: .datagram)
     }
 
-    /// Starts an inquiry, unless one is running or the original has answered one a moment ago.
+    /// Starts a liveness check of the original instance, unless one is running or just succeeded.
     private mutating func inquire(
         about node: NodeID, _ original: PeerSessions.Instance, sessions: PeerSessions,
         context: inout NodeContext, emit: (GossipEffect) -> Void

@@ -2,8 +2,8 @@ import Model
 
 /// Sends credentials to peers that cannot authenticate this node, or that this node rejects.
 ///
-/// They are not secret, and go by stream without checking the peer's key. An encrypted datagram
-/// would need each side to know the other's key.
+/// Credentials are public, and are sent by stream without checking the peer's key. An encrypted
+/// datagram would need each side to know the other's key.
 struct Introducer: Sendable {
     private var seeds = SeedContacts()
     /// Rate-limits rejection notices, across all nodes.

@@ -10,7 +10,8 @@ struct Introduction {
     let key: PublicKey
     let credentials: [Rumour]
 
-    /// Whether it has only admissions (not too many), ring changes and the sender's alive message.
+    /// Whether the credentials are only key-ring changes, the sender's alive message, and at most
+    /// `admissionsShownMax` admissions.
     var isWellFormed: Bool {
         let areCredentials = credentials.allSatisfy { rumour in
             switch rumour {

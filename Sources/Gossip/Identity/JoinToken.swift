@@ -18,7 +18,7 @@ package struct JoinToken: Hashable, Sendable {
         /// The issuer's signature over the other fields.
         var signature: [UInt8]
 
-        /// What the inviter signs.
+        /// The bytes that the token's issuer signs.
         var statement: [UInt8] {
             var writer = ByteWriter()
             writer.raw("magpie-invitation-1".utf8)

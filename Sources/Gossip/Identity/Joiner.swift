@@ -5,7 +5,7 @@ struct Joiner: Sendable {
     /// What to do when `nextDeadline` has come.
     enum Step {
         case ask(Outgoing)
-        /// All attempts are used up; report this.
+        /// All join attempts have failed; emit this effect.
         case giveUp(GossipEffect)
     }
 
@@ -35,7 +35,7 @@ struct Joiner: Sendable {
     private(set) var attemptCount = 0
     /// When the next seed is asked, or the join is given up.
     private(set) var nextDeadline: Instant
-    /// The last provisional refusal, reported if the join times out.
+    /// The last refusal that allowed a retry; reported if the join times out.
     private var refusal: JoinRefusal?
 
     /// The most seeds that are asked.

@@ -13,7 +13,7 @@ struct KeyRing: Sendable {
         case known
         /// The sponsor or token issuer is not certified here yet.
         case orphan
-        /// The sponsor or token issuer was evicted, and the node was not spared.
+        /// The sponsor or token issuer was evicted, and the eviction did not exempt this node.
         case void
         /// A signature is wrong, or it is for another cluster.
         case forged
@@ -29,7 +29,7 @@ struct KeyRing: Sendable {
     private var keys = NodeMap<KeyHistory>()
     private var positions = NodeMap<Int>()
     private var shared: [Shared<Admission>] = []
-    /// Which keys signed each admission in `shared`.
+    /// Which keys signed each admission, in the order of `admissions`.
     private var signers: [Signers] = []
     /// How many nodes each token has admitted.
     private(set) var uses: [PublicKey: Int] = [:]
@@ -107,7 +107,8 @@ struct KeyRing: Sendable {
                 case .known, .void, .full: break
                 }
             }
-            // Retry only orphans, and only after progress, so no signature is verified twice.
+            // Retry only admissions with unknown signers, and only after progress, so that no
+            // signature is verified twice.
             guard added.count > before, !orphans.isEmpty else { return (added, false) }
             rest = orphans
         }

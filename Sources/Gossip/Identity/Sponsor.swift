@@ -10,9 +10,9 @@ struct Sponsor {
         case lookUp(NodeID)
         /// Gossip the new admission.
         case spread(Admission)
-        /// Apply the joiner's alive message, then send it `welcome`.
+        /// Apply the joiner's alive message, then send it the join reply.
         case welcome
-        /// Send the joiner `refusal`.
+        /// Tell the joiner that it is refused, for this reason.
         case refuse(JoinRefusal)
     }
 
@@ -20,7 +20,7 @@ struct Sponsor {
     /// The signed packet that carried the request.
     private let packet: [UInt8]
 
-    /// Takes a request whose packet is signed by the key that it names.
+    /// Wraps a join request; `packet` must be signed by the key in the request.
     init(_ request: GossipMessage.JoinRequest, packet: [UInt8]) {
         self.request = request
         self.packet = packet

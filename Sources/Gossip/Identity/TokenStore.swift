@@ -12,7 +12,7 @@ struct TokenStore: Sendable {
     /// The most unexpired tokens of one node.
     static let tokensMax = 4_096
 
-    /// Takes the records that were on disk.
+    /// Restores the store from the records on disk.
     init(_ restored: [TokenRecord] = []) {
         for record in restored.prefix(TokenStore.tokensMax) { records[record.tokenKey] = record }
     }

@@ -4,7 +4,9 @@ import Model
 extension Membership {
     // MARK: Instances of peers
 
-    /// Whether a packet is from its sender's accepted instance; if not, this handles it.
+    /// Whether a packet is from its sender's accepted process instance and should be dispatched.
+    ///
+    /// Any other packet is answered, held or dropped here.
     mutating func verifyInstance(of packet: AuthenticPacket, emit: (GossipEffect) -> Void) -> Bool {
         if let actions = arbiter.originalAnswered(packet, sessions: sessions, at: context.now) {
             perform(actions, emit: emit)
@@ -68,7 +70,8 @@ extension Membership {
         return false
     }
 
-    /// Accepts a proven instance unless the original must be asked first; `true` if accepted.
+    /// Accepts a process instance that proved it runs, unless the original needs a liveness check
+    /// first; returns whether it was accepted.
     private mutating func arbitrate(
         _ packet: AuthenticPacket, _ proof: PeerSession.Proof, emit: (GossipEffect) -> Void
     ) -> Bool {

@@ -2,7 +2,7 @@ import Model
 
 /// Routes anti-entropy: exchanges of whole member lists, and lookups of single members.
 extension Membership {
-    /// Compares the fingerprint in a ping or ack with this node's.
+    /// Compares the member-list fingerprint in a ping or ack with this node's.
     mutating func compareMemberLists(
         _ memberList: UInt64, in packet: AuthenticPacket, emit: (GossipEffect) -> Void
     ) {

@@ -2,7 +2,7 @@ import Model
 
 /// Routes packets: in through the authenticator and the sessions to a handler, out through the sealer.
 extension Membership {
-    /// Handles a packet that is within its source's limits.
+    /// Authenticates and handles a packet that has passed the size and rate limits.
     mutating func open(_ packet: Packet, emit: (GossipEffect) -> Void) {
         guard let cluster = identity.cluster else { return receiveAsJoiner(packet, emit: emit) }
         let verdict = authenticator.authenticate(

@@ -32,7 +32,7 @@ extension Membership {
         perform(duplicates.recheck(table: table), emit: emit)
         guard let probe = detector.probeNext(table: table, context: &context) else { return }
         ping(probe, via: .datagram, emit: emit)
-        // Fetch this node's own admission if the disk lost it; fingerprints would not show that.
+        // Refetch this node's admission if the disk lost it; anti-entropy would not detect that.
         if identity.key(of: id) == nil, ownEviction == nil {
             lookUp(id, asking: probe.target, emit: emit)
         }

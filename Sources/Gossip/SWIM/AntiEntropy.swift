@@ -6,11 +6,11 @@ import Model
 struct AntiEntropy: Sendable {
     /// When the next periodic exchange is due.
     private(set) var nextDeadline: Instant
-    /// Since when every fingerprint received has differed from this node's.
+    /// Since when every member-list fingerprint received has differed from this node's.
     private var divergedSince: Instant?
-    /// How many exchanges the current divergence has triggered.
+    /// How many member-list exchanges were triggered since the fingerprints began to differ.
     private var repairCount = 0
-    /// Consecutive skipped exchanges; starts at the maximum, so that the first exchange runs.
+    /// Member-list exchanges skipped in a row; starts at the maximum, so that the first one runs.
     private var skippedCount = GossipConfiguration.exchangesSparedMax
     /// Rate-limits lookups of nodes that a member mentioned without their admission.
     private var lookupLimit: RateLimit
@@ -67,7 +67,7 @@ struct AntiEntropy: Sendable {
         return table.drawOther(using: &context.random)
     }
 
-    /// Notes a fingerprint that equals this node's.
+    /// Records that a peer's member-list fingerprint equals this node's.
     mutating func memberListsAgreed() {
         divergedSince = nil
         repairCount = 0

@@ -10,7 +10,7 @@ struct Disseminator: Sendable {
     private var nextGossip: Instant = .distantFuture
     /// When the last gossip packets went out.
     private var lastGossip: Instant = .zero
-    /// The last member to send an already refuted accusation; it is sent the refutation next.
+    /// The last member that repeated a refuted accusation; the next datagram to it refutes again.
     private var uninformed: NodeID?
     /// Another component's payload, piggybacked on probes and acks.
     private(set) var payload: [UInt8] = []
@@ -48,7 +48,7 @@ struct Disseminator: Sendable {
         spread(together: [rumour], context: context)
     }
 
-    /// Queues rumours of one topic that always share a packet.
+    /// Queues rumours on one topic, to be sent together in one packet.
     mutating func spread(together rumours: [Rumour], context: NodeContext) {
         let (now, interval) = (context.now, context.configuration.rumourInterval)
         for rumour in rumours {
@@ -114,7 +114,7 @@ struct Disseminator: Sendable {
         return (rumours, sizeBytes < Disseminator.newsSizeBytesMax ? payload : [])
     }
 
-    /// The rumours for a repeated ping: none from the queue, as its receiver is probably gone.
+    /// The rumours for a retried ping; uses no queued ones, since the receiver is probably down.
     mutating func loadRepeat(
         for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
         context: NodeContext

@@ -63,7 +63,7 @@ struct LocalMember: Sendable {
         table.place(Member(alive: alive, metadata: metadata, state: .alive, stateSince: now))
     }
 
-    /// Takes new metadata; returns whether there is a change to announce.
+    /// Replaces this node's metadata; returns whether there is a change to announce.
     mutating func update(_ newer: NodeMetadata, emit: (GossipEffect) -> Void) -> Bool {
         guard newer != metadata else { return false }
         guard newer.isWithinBounds else {
@@ -122,7 +122,7 @@ struct LocalMember: Sendable {
 
     // MARK: Statements about this node
 
-    /// Checks an alive message in this node's name.
+    /// Decides how to respond to a received alive message about this node itself.
     mutating func check(
         _ other: AliveStatement, identity: Identity, at now: Instant, emit: (GossipEffect) -> Void
     ) -> Verdict {
@@ -137,7 +137,7 @@ struct LocalMember: Sendable {
         return .override(other.incarnation, duplicateAt: other.address)
     }
 
-    /// Checks a leave message that this node signed before it came back.
+    /// Decides whether to override a leave message that this node signed before it rejoined.
     func check(_ leave: LeaveStatement, identity: Identity) -> Verdict {
         guard !isLeaving, leave.incarnation >= alive.incarnation else { return .ignore }
         return identity.verifies(leave) ? .override(leave.incarnation, duplicateAt: nil) : .forged
@@ -165,7 +165,7 @@ struct LocalMember: Sendable {
         !isLeaving && accusation.incarnation < alive.incarnation
     }
 
-    /// Rate-limits direct refutations; under a flood of accusations they are only gossiped.
+    /// Whether the rate limit allows sending a refutation directly, in addition to gossiping it.
     mutating func admitsDirectRefutation(at now: Instant) -> Bool {
         directRefutationLimit.admits(at: now)
     }

@@ -37,7 +37,7 @@ struct Member: Sendable {
         accusations = Accusations()
     }
 
-    /// The accusation to pass on as evidence of the member's death, preferably `node`'s own.
+    /// The accusation to forward as evidence of the member's death, preferably the one by `node`.
     ///
     /// `nil` with only one accuser: then this node was more likely cut off itself.
     func evidenceOfDeath(for node: NodeID) -> SuspectStatement? {

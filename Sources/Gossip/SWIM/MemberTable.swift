@@ -159,7 +159,7 @@ struct MemberTable: Sendable {
 }
 
 extension MembershipState {
-    /// Whether a member in this state is probed in the rounds.
+    /// Whether a member in this state gets the regular round-robin probes.
     var isProbed: Bool {
         switch self {
         case .alive, .suspect: true

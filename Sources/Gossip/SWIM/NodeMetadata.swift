@@ -37,7 +37,7 @@ package struct NodeMetadata: Hashable, Sendable {
     /// The node's release: `version`, corrected for 0.2.0, which reports itself as 0.1.0.
     package var release: String { version == "0.1.0" && features >= .schedules ? "0.2.0" : version }
 
-    /// Adds a fault to the report; if it does not fit, drops its subject, or else the fault.
+    /// Adds a fault to the report; omits its `subject` text, or the whole fault, if it won't fit.
     package mutating func add(_ fault: MachineFault) {
         for subject in [fault.subject.cut(toBytes: MachineFault.subjectSizeBytesMax), ""] {
             report?.faults.append(MachineFault(fault.kind, subject))

@@ -25,7 +25,7 @@ package struct NodeOptions: Hashable, Sendable {
 
     /// The longest value, in bytes.
     package static let valueSizeBytesMax = 40
-    /// Metadata bytes that options must leave free for `keptRoom` and `missingFiles`.
+    /// The bytes of node metadata reserved for `NodeReport.keptRoom` and `missingFiles`.
     package static let headroomBytes = 128
 
     /// Makes the options of a daemon that has every default.

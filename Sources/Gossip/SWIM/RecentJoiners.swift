@@ -7,16 +7,16 @@ import Model
 struct RecentJoiners: Sendable {
     /// When each joiner stops counting as recent.
     private var ends: [NodeID: Instant] = [:]
-    /// The latest time in `ends`.
+    /// When the last of the joiners stops counting as recent.
     private var lastEnd: Instant = .zero
-    /// Until this time joiners exceed `recentJoinersMax`, so they get normal gossip.
+    /// Until when there are over `recentJoinersMax` recent joiners, who then get normal gossip.
     private var crowdedUntil: Instant = .zero
-    /// For each joiner sponsored here, how many entries of `news` it already has.
+    /// For each joiner that this node sponsored, how many of the buffered rumours it already has.
     private var sponsored: [NodeID: Int] = [:]
     private var news: [Rumour] = []
     /// When the buffered rumours are sent to the joiners.
     private(set) var due: Instant?
-    /// The upper bound of `due`, even if rumours keep arriving.
+    /// The latest time to send the buffered rumours, even if more keep arriving.
     private var latest: Instant = .zero
 
     /// Whether any recent joiner gets its rumours from its sponsor.

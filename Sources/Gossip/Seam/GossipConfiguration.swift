@@ -59,7 +59,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     package var retransmitMin = 8
     /// How many members help with a probe that was not answered (k of SWIM §3.1).
     package var indirectCount = 3
-    /// How many members get rumours at a time.
+    /// How many members receive rumours in each gossip round.
     package var rumourFanout = 3
     /// The worst local health score (Lifeguard §IV.A); timeouts are multiplied by score + 1.
     package var healthMax = 8
@@ -89,7 +89,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     package static let undecryptablePerSecondMax = 256
     /// How many source addresses get their own rate limit; the rest share one.
     package static let sourcesMax = 4_096
-    /// How many joiners are answered in a second.
+    /// The most join requests and introductions handled per second, over all sources.
     package static let unauthenticatedPerSecondMax = 128
     /// How many lookups of missing admissions this node sends per second.
     package static let questionsPerSecondMax = 20

@@ -23,7 +23,7 @@ package enum GossipEvent: Sendable {
     case voters([NodeID])
     /// The current wall-clock time; only token expiry depends on it.
     case wallClock(WallTime)
-    /// The time that `nextDeadline` named has come.
+    /// The time in `nextDeadline` has been reached.
     case deadlineReached
 }
 
@@ -100,7 +100,7 @@ package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
     /// The joiner's version lacks a feature that the cluster uses.
     case olderVersion = 13
 
-    /// Whether the joiner may still be let in without showing another token.
+    /// Whether the refusal is temporary, so the join may still succeed with the same token.
     var isProvisional: Bool { self == .unknownInviter || self == .inviterAsked }
 }
 

@@ -8,7 +8,7 @@ struct NodeContext: Sendable {
     /// Identifies this process instance of the node.
     let boot: BootID
     let configuration: GossipConfiguration
-    /// Shared by all components, so that one seed replays a whole run.
+    /// The random generator; shared by all components, so that one seed replays a whole run.
     var random: SeededGenerator
     /// The time of the event that is being handled.
     private(set) var now: Instant

@@ -9,7 +9,7 @@ struct CounterMarks: Hashable, Sendable {
     private var newer: UInt64 = 0
     private var newerAt: Instant
 
-    /// Packets older than two such intervals count as replays.
+    /// How often the counter is sampled; packets older than two intervals count as replays.
     static let interval: Duration = .seconds(1)
 
     init(at now: Instant) {

@@ -33,13 +33,13 @@ struct AuthenticPacket {
 
 /// A message that a component wants sent, and how its receiver is found.
 enum Outgoing {
-    /// To a member at its known address; by stream if the message does not fit a datagram.
+    /// Send to a member's known address; by stream if the message does not fit a datagram.
     ///
     /// For a reply, `source` is the request's source address. Nothing is sent if the member is
     /// evicted, or while `Membership.isSilent`.
     case toMember(GossipMessage, NodeID, via: Channel, source: PeerAddress? = nil)
-    /// To the holder of a member's key at this address.
+    /// Send to this address, where the receiver must have the member's key.
     case toAddress(GossipMessage, NodeID, at: PeerAddress, via: Channel)
-    /// By stream to this address, whatever the peer's key; signed for this receiver and cluster.
+    /// Send by stream without checking the peer's key; signed for this receiver and cluster.
     case toAnyKey(GossipMessage, NodeID, at: PeerAddress, cluster: ClusterID)
 }

@@ -150,7 +150,7 @@ struct PacketAuthenticator: Sendable {
     private mutating func wronglySigned(
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
-        // This may be a member's repeated join request, which is signed for no receiver.
+        // This may be a member's repeated join request, whose signature covers no receiver ID.
         if packet.channel == .stream, GossipMessage.claimedKey(in: envelope.payload) != nil {
             return unauthenticated(packet, envelope, identity: identity, at: now)
         }
@@ -181,7 +181,7 @@ struct PacketAuthenticator: Sendable {
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
         guard unauthenticatedLimit.admits(at: now) else { return .drop("busy") }
-        // Also accept a signature for no receiver: a member does not know its seed's ID.
+        // Also accept a signature without a receiver ID: a member does not know its seed's ID.
         guard let key = GossipMessage.claimedKey(in: envelope.payload),
             [identity.id, NodeID.none].contains(where: {
                 Envelope.isGenuine(

@@ -12,7 +12,7 @@ struct PeerSession: Sendable {
         var boot: BootID
         /// When the instance was last challenged, on any channel.
         var asked: Instant
-        /// The last challenge time per channel, since the two may reach different addresses.
+        /// When each channel last carried a challenge; channels may reach different addresses.
         var askedVia: [Channel: Instant] = [:]
         /// The instance's authentic packets, held until it answers a challenge.
         var held: [Packet] = []
@@ -43,11 +43,11 @@ struct PeerSession: Sendable {
     private var streams = ReplayWindow()
     /// When the last packet arrived directly from the peer.
     var lastHeard: Instant?
-    /// When `boot` was accepted; answers to earlier challenges no longer count.
+    /// When the current process instance was accepted; answers to earlier challenges are void.
     var settledAt: Instant = .zero
-    /// The source address of the datagram that proved `boot`, if it was a datagram.
+    /// The address from which the accepted instance answered its challenge, if by datagram.
     var source: PeerAddress?
-    /// When `boot` last answered a liveness query that a new instance had triggered.
+    /// When the accepted instance last answered a liveness check triggered by a new instance.
     var vouchedAt: Instant?
     /// Former boot IDs, the latest last.
     private(set) var retired: [Former] = []
@@ -59,7 +59,7 @@ struct PeerSession: Sendable {
     private var questionLimit: RateLimit?
 
     static let retiredMax = 16
-    /// How many packets of former instances are looked at in a second.
+    /// The most packets per second that are verified from a peer's replaced process instances.
     static let formerPerSecondMax = 16
     /// How many times per second one member is sent the member list, which may be large.
     static let memberListsPerSecondMax = 4
@@ -70,9 +70,9 @@ struct PeerSession: Sendable {
     static let questionsPerSecondMax = 64
     /// The most unproven boot IDs tracked; the least recently challenged is dropped first.
     static let pendingMax = 4
-    /// How many packets wait for an unproven boot ID.
+    /// The most packets buffered from a process instance until it answers a challenge.
     static let heldMax = 8
-    /// How many bytes of packets wait for an unproven boot ID.
+    /// The most bytes buffered from a process instance until it answers a challenge.
     static let heldSizeBytesMax = 64 << 10
     /// The minimum time between two challenges to one instance.
     static let challengeInterval: Duration = .milliseconds(100)
@@ -199,7 +199,7 @@ struct PeerSession: Sendable {
         pending.append(Pending(boot: boot, asked: now))
     }
 
-    /// Keeps a packet of an unproven boot ID; returns whether there was room for it.
+    /// Buffers a packet until its process instance answers a challenge; `false` if out of room.
     mutating func hold(_ packet: Packet, of boot: BootID) -> Bool {
         guard let index = pending.firstIndex(where: { $0.boot == boot }),
             pending[index].held.count < PeerSession.heldMax,

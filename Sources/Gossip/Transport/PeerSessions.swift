@@ -38,7 +38,7 @@ struct PeerSessions: Sendable {
     private static let recentlyHeardMax = 16
     /// The size of a challenge: its kind, its nonce and a boot ID.
     private static let challengeSizeBytes = 17
-    /// Nonces change once per period, and stay valid for one more.
+    /// How often challenge nonces change; each stays valid for one more period.
     private static let noncePeriod: Duration = .seconds(4)
 
     // MARK: Queries
@@ -229,8 +229,8 @@ struct PeerSessions: Sendable {
 
     /// Challenges a dead member at one of its earlier addresses.
     ///
-    /// The member's original instance may still run there. It would not get in touch if it has
-    /// accepted a duplicate of this node, as this node has accepted one of the member.
+    /// The member's original instance may still run there. If it and this node have each accepted a
+    /// duplicate of the other, neither would otherwise make contact.
     mutating func challengeEarlierAddress(
         of node: NodeID, table: MemberTable, key: NodeKey, context: inout NodeContext
     ) -> Outgoing? {
@@ -295,7 +295,7 @@ struct PeerSessions: Sendable {
                 context: context))
     }
 
-    /// The proof in a packet that answers a recent challenge.
+    /// The proof that the sender is running, if the packet answers a recent challenge.
     private func proof(
         in packet: AuthenticPacket, key: NodeKey, context: NodeContext
     ) -> PeerSession.Proof? {

@@ -46,7 +46,7 @@ struct LeaseClient: Sendable {
     private var leaseLength: Duration
     /// The claims of the session, as far as this node was told.
     private var claims: Set<ContainerID> = []
-    /// A shortened lease not yet confirmed to the leader, and whether the guard has its deadline.
+    /// A lease shortening not yet confirmed to the leader, and whether the guard has applied it.
     private var adoption: (limit: LeaseLimit, isGuarded: Bool)?
     /// Whether the disk still lacks a record of which machine it is on.
     private var needsMachineMark = false
@@ -221,8 +221,8 @@ struct LeaseClient: Sendable {
 
     /// Shortens the lease to end within `limit.length` from now, and notifies the guard.
     ///
-    /// Returns whether the end moved, in which case the caller must renew. Does nothing for a length
-    /// below `leaseLength`, or for a session restored from disk, which another process may hold too.
+    /// Returns whether the lease now ends earlier; the caller must then renew. Ignores a length
+    /// below the configured one, and a session restored from disk, which another process may hold.
     mutating func adopt(
         _ limit: LeaseLimit, writes: inout LockWriteQueue, at now: Instant,
         emit: (LockEffect) -> Void
@@ -243,7 +243,7 @@ struct LeaseClient: Sendable {
         return end < current.leaseUntil
     }
 
-    /// Records that the guard has adopted this limit's deadline.
+    /// Records that the guard has applied the shortened lease's deadline.
     mutating func guardConfirmed(_ limit: LeaseLimit) {
         if adoption?.limit == limit { adoption?.isGuarded = true }
     }
@@ -295,8 +295,8 @@ struct LeaseClient: Sendable {
         opening = nil
         guard !isHalted else { return .none }
         guard case .opened(let kept, let length, let elsewhere) = answer.result else {
-            // The request named the wrong previous session, or its random ID was taken, which does
-            // not happen by chance. Retry with a new ID.
+            // The request had the wrong previous session, or a session ID already in use (never by
+            // chance, as IDs are random). Retry with a new ID.
             if case .succeeds(let last) = answer.result { lastSession = last }
             requestSession(keeping: requested.kept, using: &random)
             return .sendRequest
@@ -355,8 +355,7 @@ struct LeaseClient: Sendable {
 
     /// Stores the session on disk.
     ///
-    /// Only shortening a lease waits for the write: otherwise a stale row just ends the lease
-    /// early.
+    /// A lost write normally just ends the lease early, so only a lease shortening waits for it.
     private mutating func store(
         _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {

@@ -22,7 +22,7 @@ struct RequestQueue: Sendable {
 
     /// How many redirects a request follows before it waits for its timeout.
     static let redirectsMax = 4
-    /// How many recipients of a request may still answer it.
+    /// How many of a request's recipients are remembered, so that their replies are accepted.
     private static let recipientsMax = 16
 
     private let identity: LockIdentity

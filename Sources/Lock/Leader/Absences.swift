@@ -18,11 +18,11 @@ struct Absences: Sendable {
         var session: SessionID = .none
     }
 
-    /// How many nodes are announced; that many fit a datagram.
+    /// The most absent nodes in one announcement, so that it fits a datagram.
     static let countMax = 40
-    /// The cap on announced absences, which equals the longest patience.
+    /// The longest absence that is announced; equals the longest patience that a task may have.
     static let lengthMax = TaskSpec.patienceMax
-    /// The interval between unchanged announcements, in request timeouts.
+    /// How often unchanged absences are announced again, as a multiple of `requestTimeout`.
     private static let pause = 5
     /// Announced absences expire after this many request timeouts unless repeated.
     private static let validity = 16
@@ -42,7 +42,7 @@ struct Absences: Sendable {
 
     /// Updates the absences from the lock table, on the leader.
     ///
-    /// - Returns: Whether an absence has begun, and the counts if they are to be announced.
+    /// - Returns: Whether an absence has begun, and the absence lengths if an announcement is due.
     mutating func lead(_ table: LockTable, at now: Instant) -> (isNew: Bool, counts: [Count]?) {
         guard !table.waiting.isEmpty || !known.isEmpty else { return (false, nil) }
         let former = begun

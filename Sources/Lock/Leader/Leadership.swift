@@ -5,7 +5,7 @@ import Raft
 ///
 /// All of it is discarded when the leader steps down.
 struct Leadership: Sendable {
-    /// How often the leader checks sessions and voters; also the least time between watermarks.
+    /// How often the leader checks sessions and voters, and at most signs a commit watermark.
     private static let upkeepInterval: Duration = .milliseconds(250)
 
     var leases: LeaseService

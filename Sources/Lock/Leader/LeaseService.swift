@@ -40,7 +40,7 @@ struct LeaseService: Sendable {
         }
     }
 
-    /// A proposal that the engine has neither accepted nor dropped yet.
+    /// A proposal that the Raft engine has neither appended nor dropped yet.
     private struct Proposal: Sendable {
         let requester: Requester
         /// The proposed operation if the leader originated it; `nil` for a client's request.
@@ -77,7 +77,7 @@ struct LeaseService: Sendable {
     private var expiries: [SessionID: Instant] = [:]
     /// The sessions whose replacement is proposed; their renewals get no answer.
     private var replaced: [Requester: SessionID] = [:]
-    /// Requests to replace a session, held until the table is up to date.
+    /// Requests to replace a session, deferred until earlier leaders' log entries are committed.
     private var heldOpenings: [NodeID: LockRequest] = [:]
     /// Each client's request that is in the log but not applied yet.
     private var unapplied: [NodeID: (boot: BootID, sequence: UInt64)] = [:]
@@ -107,7 +107,7 @@ struct LeaseService: Sendable {
         return known.boot == request.boot && known.sequence >= request.sequence
     }
 
-    /// Holds a request to replace a session until `releaseOpenings`.
+    /// Defers a request to replace a session until earlier leaders' log entries are committed.
     mutating func hold(_ request: LockRequest) { heldOpenings[request.client] = request }
 
     /// Returns the held requests, sorted by client, once all earlier leaders' entries are committed.
@@ -138,7 +138,7 @@ struct LeaseService: Sendable {
         return proposal(of: request, own: operation, log: log, at: now)
     }
 
-    /// The engine has appended a proposal to the log.
+    /// Stops tracking a proposal that the Raft engine has appended to the log.
     mutating func proposalAccepted(_ context: UInt64) { proposals[context] = nil }
 
     /// Forgets a proposal that the Raft engine has dropped.
@@ -186,7 +186,7 @@ struct LeaseService: Sendable {
 
     mutating func readDropped(_ context: UInt64) { reads[context] = nil }
 
-    /// Decides a renewal whose read is confirmed and applied; `nil` means no answer.
+    /// Grants or refuses a renewal once its Raft read has completed; `nil` means send no answer.
     mutating func readConfirmed(_ context: UInt64, table: LockTable, at now: Instant) -> Verdict? {
         guard let renewal = reads.removeValue(forKey: context) else { return nil }
         let mutation = configuration.mutation
@@ -282,7 +282,7 @@ struct LeaseService: Sendable {
         return table.sessions.keys.filter { expiry(of: $0, in: table) <= now }.sorted()
     }
 
-    /// The operation that changes or settles the lease length, if one is needed.
+    /// The `setLeaseLength` or `settleLeaseLength` operation to propose, if one is needed.
     ///
     /// The length is logged so that all leaders use the same. Settling logs that all earlier,
     /// longer leases have expired or been shortened, so that later leaders need not wait for them.
@@ -297,7 +297,7 @@ struct LeaseService: Sendable {
         return isOver || areAllLeasesShort(in: log.table, at: now) ? .settleLeaseLength : nil
     }
 
-    /// Whether no lease can exceed the current length; never during a quorum recovery.
+    /// Whether no valid lease can exceed the current lease length; `false` during quorum recovery.
     private func areAllLeasesShort(in table: LockTable, at now: Instant) -> Bool {
         let mutation = configuration.mutation
         guard !table.isRecovering || mutation.isOn(.settlesWhileRecovering) else { return false }
@@ -312,7 +312,7 @@ struct LeaseService: Sendable {
 
     // MARK: Queries
 
-    /// When all leases of a lost generation are over; `nil` unless the lock waits for that.
+    /// When all leases from before a forced quorum have expired; `nil` unless the lock awaits that.
     func recoveryEnd(of table: LockTable) -> Instant? {
         table.isRecovering ? since + LockConfiguration.leaderLease(table.longestLease) : nil
     }

@@ -5,7 +5,7 @@ import Model
 /// Only the leader knows these times, so it announces them to all members. They are only displayed,
 /// and no decision depends on them.
 struct LockCountdowns: Sendable {
-    /// The times that are left at one moment.
+    /// The remaining recovery and lease times that the leader sends to the members.
     struct Announcement: Hashable, Sendable {
         /// An unreachable node that holds tasks, and the time until its lease expires.
         struct Lease: Hashable, Sendable {
@@ -19,9 +19,9 @@ struct LockCountdowns: Sendable {
         var leases: [Lease] = []
     }
 
-    /// How many leases are announced; that many fit a datagram.
+    /// The most leases in one announcement, so that it fits a datagram.
     static let leasesMax = 40
-    /// The announcement interval in request timeouts, for changed and for unchanged countdowns.
+    /// How often changed and unchanged countdowns are announced, as multiples of `requestTimeout`.
     private static let pauses = (changed: 2, unchanged: 5)
     /// Announced countdowns expire after this many request timeouts unless repeated.
     private static let validity = 16

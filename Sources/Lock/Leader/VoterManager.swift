@@ -5,7 +5,7 @@ import Raft
 struct VoterManager: Sendable {
     /// A node's request to leave expires after this many request timeouts unless repeated.
     private static let leavingRequests = 10
-    /// How long an unresponsive node is passed over, in multiples of `replaceAfter`.
+    /// How long an unresponsive node is not chosen as a voter, in multiples of `replaceAfter`.
     private static let passedOverFactor = 10
 
     private let id: NodeID
@@ -14,9 +14,9 @@ struct VoterManager: Sendable {
     private let since: Instant
     /// The nodes that are about to leave, and when each entry expires unless it is repeated.
     private var leaving: [NodeID: Instant] = [:]
-    /// When each member of the log last sent a Raft message.
+    /// When each voter or learner last sent a Raft message.
     private var lastHeard: [NodeID: Instant] = [:]
-    /// The nodes that look alive but take no part in the log, and when that was last seen.
+    /// The nodes that are alive in gossip but silent in Raft, and when that was last observed.
     private var unresponsive: [NodeID: Instant] = [:]
     /// The set of voters that was proposed and is not in force yet.
     private var wanted: (voters: [NodeID], since: Instant)?

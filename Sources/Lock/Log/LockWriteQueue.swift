@@ -55,7 +55,7 @@ struct LockWriteQueue: Sendable {
     mutating func retryIfDue(at now: Instant, emit: (LockEffect) -> Void) {
         guard let due = retryDue, due <= now else { return }
         retryDue = nil
-        // Keep only each row's newest value; a second may have been queued during the last try.
+        // Keep only each row's newest value; a row may have been rewritten during the last try.
         var rows: Set<[UInt8]> = []
         pending = pending.reversed().filter { write in
             write.row.map { rows.insert($0).inserted } ?? true

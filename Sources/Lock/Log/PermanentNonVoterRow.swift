@@ -6,7 +6,7 @@ import Model
 enum PermanentNonVoterRow {
     static let key: [UInt8] = [9]
 
-    /// Deletes what is left of the log and writes the mark in its place.
+    /// The writes that delete the remaining Raft log and store the non-voter marker.
     static var writes: [DurableWrite] {
         [
             .deleteRange(.raftState, from: [], to: nil),

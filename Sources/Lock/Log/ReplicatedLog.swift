@@ -134,7 +134,7 @@ struct ReplicatedLog: Sendable {
         return effects[index]
     }
 
-    /// Starts a write that the engine asked for.
+    /// Starts a disk write that the Raft engine requested.
     mutating func persist(
         _ write: RaftWrite, ticket: RaftTicket, writes: inout LockWriteQueue,
         emit: (LockEffect) -> Void
@@ -142,7 +142,7 @@ struct ReplicatedLog: Sendable {
         raftTickets[writes.persist(write.durableWrites, emit: emit)] = ticket
     }
 
-    /// Returns the event that tells the engine of a durable write, if the write was the engine's.
+    /// The event that tells Raft that its write is durable; `nil` if the ticket is not Raft's.
     mutating func didPersist(_ ticket: LockTicket) -> RaftEvent? {
         raftTickets.removeValue(forKey: ticket).map(RaftEvent.persisted)
     }

@@ -13,35 +13,35 @@ struct GenerationGate: Sendable {
         case redirect
         /// Enter the message's generation, then deliver it.
         case follow
-        /// This node's lock is the older of two live ones: end its session, then `follow`.
+        /// Two generations are live and this node's is older: end its session, and enter the newer.
         case yield
     }
 
     /// The largest accepted jump in generation number.
     ///
-    /// No node has missed that many recoveries.
+    /// No node can miss enough forced quorums to fall this far behind.
     static let stepMax: UInt32 = 1 << 20
     /// The largest jump in generation number that one forced quorum causes, plus a margin.
     private static let usualStepMax: UInt32 = 1 << 13
     /// How long after a generation change a jump above `usualStepMax` is refused.
     private static let largeStepInterval: Duration = .seconds(60)
-    /// The minimum time between two reports of another lock.
+    /// The minimum time between two reports of a competing live generation.
     private static let reportInterval: Duration = .seconds(60)
 
     private let configuration: LockConfiguration
-    /// A later generation seen during the startup poll, and its sender.
+    /// A later generation seen during the startup check for disk rollback, and its sender.
     private var deferred: (generation: UInt32, sender: NodeID)?
     /// When this node last followed another node into a later generation.
     private var followedAt: Instant?
-    /// When this node last reported another lock.
+    /// When this node last reported a competing live generation.
     private var reportedAt: Instant?
 
     init(configuration: LockConfiguration) { self.configuration = configuration }
 
     /// Decides how to handle a message of `generation`.
     ///
-    /// A forced generation stays secret until it is on disk (`isUnwritten`). During the startup
-    /// poll, later generations are deferred so that this node's leader can reply first.
+    /// A forced generation is not revealed until it is on disk (`isUnwritten`). During the startup
+    /// rollback check, later generations are deferred so that this node's leader can reply first.
     mutating func admit(
         _ message: LockMessage, of generation: UInt32, from sender: NodeID, view: QuorumView,
         isUnwritten: Bool, isPolling: Bool, at now: Instant, emit: (LockEffect) -> Void
@@ -64,7 +64,7 @@ struct GenerationGate: Sendable {
         return .drop
     }
 
-    /// Returns the deferred later generation, unless this node's own still has a quorum.
+    /// Returns the later generation deferred at startup, unless the current one still has a quorum.
     mutating func takeDeferred(
         view: QuorumView, isUnwritten: Bool
     ) -> (generation: UInt32, sender: NodeID)? {

@@ -2,7 +2,7 @@ package import Model
 
 /// The task state from which a node forces a new quorum after most voters are lost.
 package struct LockRecovery: Sendable {
-    /// The newest attempt on a task that has no confirmed end.
+    /// The newest attempt on a task that has no committed outcome.
     package struct Attempt: Hashable, Sendable {
         /// The task.
         package var task: TaskID
@@ -57,7 +57,7 @@ package struct LockRecovery: Sendable {
         /// How the task ended.
         package var outcome: TaskOutcome
 
-        /// Makes a close.
+        /// Describes a task's committed outcome.
         package init(
             task: TaskID, birth: BirthDot, token: FencingToken?, outcome: TaskOutcome
         ) {
@@ -68,7 +68,7 @@ package struct LockRecovery: Sendable {
         }
     }
 
-    /// The newest attempts on tasks that have no confirmed end.
+    /// The newest attempt on each task that has no committed outcome.
     package var attempts: [Attempt] = []
     /// The committed outcomes.
     package var closes: [Close] = []
@@ -97,7 +97,7 @@ package enum RecoveryRefusal: Hashable, Sendable {
     case voters(inReach: Int, of: Int)
     /// The given node must force the quorum instead; if both did, there would be two locks.
     case survivor(NodeID)
-    /// This member is in touch with a majority of the voters.
+    /// This member is still in contact with a majority of the voters.
     case inTouch(NodeID)
     /// This member is reachable but did not answer the recovery poll.
     case silent(NodeID)

@@ -18,9 +18,9 @@ enum LockRecoveryObjection: UInt8, Sendable, CaseIterable {
 struct QuorumRecovery: Sendable {
     enum Action: Sendable {
         case none
-        /// Send this question to these members.
+        /// Send the recovery poll's request for consent to these members.
         case ask(LockMessage, [NodeID])
-        /// All have consented. Enter this generation, then call `write`.
+        /// All reachable members consented: enter this generation, then call `write`.
         case force(ForcedGeneration)
     }
 
@@ -31,7 +31,7 @@ struct QuorumRecovery: Sendable {
         let number: UInt64
         var consenting: Set<NodeID> = []
         var roundCount = 0
-        /// When the next round starts.
+        /// When the members that have not answered are polled again.
         var due: Instant
     }
 
@@ -58,7 +58,7 @@ struct QuorumRecovery: Sendable {
 
     // MARK: This node's poll
 
-    /// Starts a poll; call `advance` next.
+    /// Starts polling the members for consent to a new quorum; call `advance` next.
     ///
     /// Refuses, and returns `false`, if a quorum is alive.
     mutating func begin(
@@ -155,10 +155,10 @@ struct QuorumRecovery: Sendable {
         idleVoters[member] = (since ?? now, now)
     }
 
-    /// Records that a member takes part in the log.
+    /// Records that a member is active in Raft, so it no longer counts as a voter without a leader.
     mutating func markActive(_ member: NodeID) { idleVoters[member] = nil }
 
-    /// Forgets all idle voters if a quorum is alive.
+    /// Forgets which voters reported no leader, if this node is in contact with a quorum.
     mutating func checkQuorum(view: QuorumView) {
         if view.hasQuorumContact { idleVoters = [:] }
     }
@@ -191,7 +191,7 @@ struct QuorumRecovery: Sendable {
         let present = voters.filter { voter in
             let since = idleSince(voter, voterCount: voters.count, at: now)
             let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
-            // Only up-to-date voters get Raft messages, so only they can detect idle voters.
+            // Only an up-to-date voter gets Raft messages, so only it can tell that one is silent.
             return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
         }
         // Refuse while a majority is reachable, unless this voter has lost committed entries.

@@ -16,13 +16,13 @@ struct RollbackGuard: Sendable {
     enum Screening: Sendable {
         case deliver
         case drop
-        /// The sender campaigns with a log below the watermark. Send it the watermark.
+        /// The candidate's log lacks committed entries: drop its request, and send the watermark.
         case dropAndSendWatermark
     }
 
     /// The progress of the rollback check after startup; it only moves forward.
     private enum Phase: Sendable {
-        /// The node asks the other members, and neither campaigns nor votes.
+        /// The node polls members for commit watermarks, and neither campaigns nor votes.
         case polling(until: Instant, asked: Set<NodeID>, reason: PollReason)
         /// The poll is over, but it is not yet certain whether this disk has lost entries.
         case verifying
@@ -38,7 +38,7 @@ struct RollbackGuard: Sendable {
         case movedDisk
     }
 
-    /// The first lease after startup, when watermarks and log ends count even from non-voters.
+    /// One lease length after startup, in which even non-voters' watermarks and log ends count.
     ///
     /// Any member may have become a voter since this node's log was written. One lease is enough
     /// for a leader to repair the log, and limits how long a lying member can block a voter. The
@@ -50,7 +50,7 @@ struct RollbackGuard: Sendable {
         var relayedSigners: Set<NodeID> = []
     }
 
-    /// How many request timeouts the poll lasts.
+    /// How long the startup poll for commit watermarks lasts, as a multiple of `requestTimeout`.
     static let pollTimeouts = 2
 
     private let mutation: LockMutation?
@@ -112,12 +112,12 @@ struct RollbackGuard: Sendable {
         return true
     }
 
-    /// Ends the grace period if its time is up.
+    /// Ends, when due, the period after startup in which non-voters' commit watermarks count.
     mutating func endGraceIfDue(view: QuorumView, at now: Instant, emit: (LockEffect) -> Void) {
         guard let until = grace?.until, until <= now else { return }
         grace = nil
         verifyLog(view: view, emit: emit)
-        // A node that knows no other voter may have missed new ones, so keep their watermarks.
+        // If no other voter is known, the signers may be new voters: keep their watermarks.
         if !view.knowsNoOtherVoter { unproven = [:] }
     }
 
@@ -135,7 +135,7 @@ struct RollbackGuard: Sendable {
         if isLacking, view.voters.contains(view.id) { emit(.logBehind) }
     }
 
-    /// Records how far another node's log goes.
+    /// Records the last log position that another node reported.
     mutating func receive(logEnd: RaftLogEnd, from sender: NodeID, view: QuorumView) {
         guard grace != nil, view.voters.contains(sender) || view.members[sender] != nil else {
             return
@@ -168,9 +168,7 @@ struct RollbackGuard: Sendable {
         emit(.checkWatermark(heard))
     }
 
-    /// Accepts a watermark whose signature is valid.
-    ///
-    /// Only a voter's is stored.
+    /// Accepts a commit watermark with a valid signature; persists it only if a voter signed it.
     mutating func accept(
         _ checked: CommitWatermark, view: QuorumView, writes: inout LockWriteQueue,
         emit: (LockEffect) -> Void
@@ -203,7 +201,8 @@ struct RollbackGuard: Sendable {
             guard !mutation.isOn(.leadsBehind) else { return .deliver }
             let candidate = RaftLogEnd(term: term, index: index)
             if isBehind(candidate) { return .dropAndSendWatermark }
-            // Drop only if a longer log than both is known; otherwise Raft's own check suffices.
+            // Drop if a known log is longer than this node's and the candidate's; otherwise Raft's
+            // own check suffices.
             return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
         case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
             // The node may have learned during its campaign that its log lacks entries.
@@ -251,7 +250,7 @@ struct RollbackGuard: Sendable {
         return end < furthest
     }
 
-    /// The members whose watermark another member has relayed; empty after the grace period.
+    /// The signers of commit watermarks that a second member relayed; kept only just after startup.
     var relayedSigners: Set<NodeID> { grace?.relayedSigners ?? [] }
 
     /// The reachable members that seem to have led since this node's log was written, sorted.

@@ -76,14 +76,14 @@ extension LockNode {
         let wasLeader = isLeader
         recovery.abort(because: .survivor(sender), emit: emit)
         enter(generation, isForcedHere: false, at: now, emit: emit)
-        // A wrong guess is harmless: the sender redirects to the leader.
+        // Assume that the sender leads; if it does not, it will redirect to the leader.
         tracker.assumeLeader(sender)
         log.join(seed: random.next(), writes: &writes, at: now, emit: emit)
         if wasLeader { emit(.leaderChanged(nil)) }
         emit(.generationBegan(generation))
     }
 
-    /// Makes every component forget what belonged to the lost log.
+    /// Enters a new generation, and clears each component's state from the previous one.
     private mutating func enter(
         _ generation: UInt32, isForcedHere: Bool, at now: Instant, emit: (LockEffect) -> Void
     ) {

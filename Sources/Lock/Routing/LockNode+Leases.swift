@@ -20,7 +20,7 @@ extension LockNode {
 
     /// Shortens this node's lease, if the request comes from the leader.
     mutating func adopt(_ limit: LeaseLimit, at now: Instant, emit: (LockEffect) -> Void) {
-        // The sender is not the known leader. A renewal finds the real one, which asks again.
+        // If the sender is not the known leader, renew to find the real one, which asks again.
         guard limit.leader == leader else { return client.renewSoon(at: now) }
         if client.adopt(limit, writes: &writes, at: now, emit: emit) { renew(at: now, emit: emit) }
         confirmLimitIfAdopted(at: now, emit: emit)

@@ -3,7 +3,7 @@ import Raft
 
 /// Handles paused tasks: times their nodes' absences, drops claims, and allows resuming.
 extension LockNode {
-    /// When a node with waiting claims became absent, by the leader's count; `nil` if present.
+    /// When a node with waiting claims became absent, as timed by the leader; `nil` if present.
     package func absence(of node: NodeID) -> Instant? { absences.begun[node]?.start }
 
     /// When a member became unreachable; `nil` if it is reachable.

@@ -11,7 +11,7 @@ extension LockNode {
         for node in nodes {
             let isVoter = voters.contains(node)
             send(.askWatermark, to: node, via: isVoter ? .stream : .datagram, emit: emit)
-            // Also send this node's log end, since the voter may have polled while it was down.
+            // Also send this node's log end: the voter may have polled while this node was down.
             if isVoter { sendLogEnd(to: node, emit: emit) }
         }
     }

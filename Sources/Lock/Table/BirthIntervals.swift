@@ -1,8 +1,8 @@
 import Model
 
-/// A set of birth dots (task submissions), stored as merged intervals per origin.
+/// A set of birth dots (task submissions), stored as merged intervals per boot ID.
 struct BirthIntervals: Hashable, Sendable {
-    /// Each origin's intervals: sorted, and never touching.
+    /// Each boot ID's intervals of sequence numbers: sorted, disjoint and not adjacent.
     private var intervals: [BootID: [ClosedRange<UInt64>]] = [:]
     private(set) var count = 0
 
@@ -15,7 +15,7 @@ struct BirthIntervals: Hashable, Sendable {
         return index < ranges.count && ranges[index].contains(dot.sequence)
     }
 
-    /// The first dot at or after `dot`, with the same origin, that is not in the set.
+    /// The first dot at or after `dot`, with the same boot ID, that is not in the set.
     func firstMissing(from dot: BirthDot) -> BirthDot {
         guard contains(dot), let ranges = intervals[dot.origin] else { return dot }
         let last = ranges[BirthIntervals.firstEnding(atOrAfter: dot.sequence, in: ranges)]

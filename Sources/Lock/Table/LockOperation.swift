@@ -40,7 +40,7 @@ enum LockResult: Hashable, Sendable {
     case opened(kept: [ContainerID], leaseLength: Duration, elsewhere: UInt32 = 0)
     /// The request named the wrong previous session; carries the right one, if any.
     case succeeds(SessionID?)
-    /// Claimed, for the attempt with this count.
+    /// The claim is granted, with this token and these attempt counts.
     case granted(FencingToken, AttemptCount)
     /// Another session holds the task.
     case held(NodeID, FencingToken, SessionID)

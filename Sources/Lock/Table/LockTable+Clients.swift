@@ -4,8 +4,9 @@ import Model
 extension LockTable {
     /// A node's last request and its results, kept to answer repeats.
     struct Client: Hashable, Sendable {
-        /// The last request of an earlier daemon process, which may still be running if the newer
-        /// one is a duplicate.
+        /// The last request of a node's earlier daemon process.
+        ///
+        /// That process may still be running, if the newer one is a duplicate.
         struct Instance: Hashable, Sendable {
             var boot: BootID
             var sequence: UInt64
@@ -77,9 +78,10 @@ extension LockTable {
         if clients.count > LockTable.clientsMax { dropOldestClient() }
     }
 
-    /// The most nodes remembered; beyond it, the oldest without session or claim is dropped.
+    /// The most nodes whose last request is remembered.
     ///
-    /// Its delayed requests then fail safely, since they name an unknown session or claim.
+    /// Beyond it, the oldest node with no session or claim is forgotten. Its delayed requests then
+    /// fail safely, since they refer to an unknown session or claim.
     static let clientsMax = 4_096
 
     private mutating func dropOldestClient() {

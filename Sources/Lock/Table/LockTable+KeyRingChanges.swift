@@ -7,10 +7,10 @@ struct KeyRingChanges: Hashable, Sendable {
     /// How many times each node's key was rotated.
     private(set) var serials: [NodeID: UInt32] = [:]
     private(set) var evicted: Set<NodeID> = []
-    /// How many nodes the changes name in total.
+    /// How many node IDs the key-ring changes contain in total.
     private(set) var namedCount = 0
 
-    /// The limit of `namedCount`.
+    /// The most node IDs that all key-ring changes may contain together.
     static let namedMax = 65_536
 
     init() {}
@@ -31,7 +31,7 @@ struct KeyRingChanges: Hashable, Sendable {
         namedCount += ringChange.namedCount
     }
 
-    /// Whether the change fits within `namedMax`.
+    /// Whether adding the change keeps the total number of node IDs within `namedMax`.
     func hasRoom(for change: KeyRingChange.Kind) -> Bool {
         namedCount + KeyRingChange(mark: .zero, kind: change).namedCount <= KeyRingChanges.namedMax
     }
@@ -56,7 +56,7 @@ extension KeyRingChanges {
 }
 
 extension KeyRingChange {
-    /// How many nodes the change names.
+    /// How many node IDs the key-ring change contains.
     var namedCount: Int {
         switch kind {
         case .eviction(let eviction): eviction.count

@@ -49,7 +49,7 @@ struct LockTable: Hashable, Sendable {
     }
 
     var generation: UInt32 = 1
-    /// Whether grants are suspended because a lost generation may have unknown claims.
+    /// Whether grants are suspended after a forced quorum, since unknown claims may still be live.
     var isRecovering = false
     /// The lock clock in nanoseconds: the latest entry's stamp.
     var clock: UInt64 = 0
@@ -86,7 +86,8 @@ struct LockTable: Hashable, Sendable {
         longestLease = leaseLength
     }
 
-    /// The size limit for entries: 3/4 of the snapshot limit, since they may still grow.
+    /// The total entry size at which new tasks are refused: 3/4 of the snapshot limit, since
+    /// existing entries may still grow.
     static let entriesSizeBytesMax = 48 << 20
     /// The limit for the whole table: seven eighths of the snapshot limit.
     static let sizeBytesMax = 56 << 20
@@ -204,7 +205,7 @@ struct LockTable: Hashable, Sendable {
         return births.tasks(of: dots, orSearch: search).sorted()
     }
 
-    /// Changes what is remembered of a client.
+    /// Sets or removes the record of a node's last request.
     mutating func put(_ client: Client?, for node: NodeID) {
         clientsSizeBytes += (client?.sizeBytes ?? 0) - (clients[node]?.sizeBytes ?? 0)
         clients[node] = client

@@ -37,16 +37,16 @@ struct LeaderTracker: Sendable {
     /// Sets the node to ask first while no leader is known.
     mutating func setFirstContact(_ node: NodeID?) { firstContact = node }
 
-    /// Records the engine's new leader, which will keep this node's log up to date.
+    /// Records Raft's new leader, which will keep this node's log up to date.
     mutating func engineFollows(_ leader: NodeID) {
         hint = leader
         isLogOutdated = false
     }
 
-    /// Records that the log's member list has changed.
+    /// Records that Raft's voters or learners changed, so the local log counts as current again.
     mutating func logMembersChanged() { isLogOutdated = false }
 
-    /// Drops the hint if it names a member that is dead or has left.
+    /// Forgets the presumed leader if it is dead or has left.
     mutating func membersChanged(_ members: MemberDirectory) {
         if let node = hint, members[node]?.isInReach == false { hint = nil }
     }
@@ -113,11 +113,11 @@ struct LeaderTracker: Sendable {
         reportedVoters.isEmpty || members.everyone.contains(id) ? members.voters : reportedVoters
     }
 
-    /// The engine's leader while this node is an active voter; otherwise the hint.
+    /// The leader according to Raft on an active voter; elsewhere, by replies and redirects.
     func leader(of engine: RaftEngine, isSuspended: Bool) -> NodeID? {
         engine.members.isVoter(id) && !isSuspended && hearsLeader(of: engine) ? engine.leader : hint
     }
 
-    /// Whether the engine knows a leader that is not overdue.
+    /// Whether Raft knows a leader, and has heard from it within the election timeout.
     func hearsLeader(of engine: RaftEngine) -> Bool { engine.leader != nil && !isLeaderSilent }
 }

@@ -6,9 +6,9 @@ import Raft
 /// It omits the log and the table to avoid copying them. Make a new one for each call, because any
 /// step of the engine can make it stale.
 struct QuorumView {
-    /// How far an unknown sender's term may be ahead.
+    /// How far an unknown sender's Raft term may exceed this node's.
     ///
-    /// No node has missed that many elections.
+    /// No node can miss that many elections.
     static let termStepMax: UInt64 = 1 << 20
 
     let id: NodeID
@@ -17,7 +17,7 @@ struct QuorumView {
     let logEnd: RaftLogEnd
     let leader: NodeID?
     let isLeader: Bool
-    /// Whether the engine knows a leader that is not overdue.
+    /// Whether Raft knows a leader, and has heard from it within the election timeout.
     let hearsLeader: Bool
     /// Whether another machine has this node's identity.
     let isHalted: Bool

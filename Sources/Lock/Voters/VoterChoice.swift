@@ -24,7 +24,7 @@ package enum VoterChoice {
         var now: Instant
     }
 
-    /// The cluster size at which voters grow to five; they shrink only below five members.
+    /// The cluster size from which there are five voters; five then stay down to five members.
     static let membersForFive = 7
 
     /// The number of voters for a cluster that has grown to this size.
@@ -77,7 +77,7 @@ package enum VoterChoice {
         return keepsFive ? LockConfiguration.votersMax : voterCount(among: count)
     }
 
-    /// Fills the seats with current voters first, then other members, and balances the zones.
+    /// Chooses up to `target` voters, preferring current ones, and balances them over the zones.
     private static func fill(
         _ seats: inout Seats, from candidates: [LockMember], target: Int, _ situation: Situation
     ) {
@@ -114,7 +114,7 @@ package enum VoterChoice {
             return chosen.count { members[$0]?.zone == zone }
         }
 
-        /// The best next voter: from the zone with the fewest voters, then by rank.
+        /// The best next voter: from the zone with the fewest voters, with ties broken by `rank`.
         func best(of candidates: [LockMember], _ situation: Situation) -> LockMember? {
             candidates.filter { !chosen.contains($0.id) }.min { left, right in
                 let first = rank(left.id, situation)
@@ -135,7 +135,7 @@ package enum VoterChoice {
             }
         }
 
-        /// The chosen voters, reachable ones first, then by rank.
+        /// The chosen voters, most worth keeping first: reachable ones, then in `rank` order.
         func byWorth(_ situation: Situation) -> [NodeID] {
             chosen.sorted { left, right in
                 let isLeftHere = members[left]?.isInReach == true
@@ -145,7 +145,7 @@ package enum VoterChoice {
             }
         }
 
-        /// The sort key: the leader, voters, then others; within each, longest in its state first.
+        /// A sort key: the leader, then voters, then others; ties go to the longest in its state.
         private func rank(_ node: NodeID, _ situation: Situation) -> (Int, Int64, NodeID) {
             if node == situation.leader { return (0, 0, node) }
             let since = members[node]?.since.nanoseconds ?? .max

@@ -59,7 +59,7 @@ struct VoterDeparture: Sendable {
     /// Records which node was asked to remove this one.
     mutating func didAsk(_ node: NodeID) { contact = node }
 
-    /// Handles a confirmation that the vote is gone.
+    /// Handles a confirmation that this node is no longer a voter.
     ///
     /// Only a voter or the leader is trusted.
     mutating func confirmed(by sender: NodeID, view: QuorumView, emit: (LockEffect) -> Void) {
@@ -71,7 +71,7 @@ struct VoterDeparture: Sendable {
 
     /// Cancels the departure and ignores late confirmations.
     ///
-    /// Returns `false` if it is too late.
+    /// Returns `false` if the node has already given up its vote.
     mutating func cancel() -> Bool {
         guard !hasLeft else { return false }
         self = VoterDeparture(retryInterval: retryInterval)

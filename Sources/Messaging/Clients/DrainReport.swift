@@ -6,7 +6,7 @@ package struct DrainReport: Hashable, Sendable {
     package enum Step: UInt8, Sendable {
         /// Programs are still running.
         case tasks = 1
-        /// Tasks' outputs are being stored, or the lock has not confirmed their ends.
+        /// Tasks' outputs are being stored, or the lock has not committed their outcomes.
         case results
         /// The node has no lease, so it cannot confirm that the lock has all its results.
         case quorum
@@ -20,7 +20,7 @@ package struct DrainReport: Hashable, Sendable {
         case gossip
     }
 
-    /// A task that the deadline does not stop, because its checkpoint would be lost.
+    /// A task that keeps running past the drain's deadline, because its checkpoint would be lost.
     package struct Unsaved: Hashable, Sendable {
         /// The task.
         package let task: TaskID
@@ -33,7 +33,7 @@ package struct DrainReport: Hashable, Sendable {
         }
     }
 
-    /// The drain; `nil` when the node takes work.
+    /// The node's drain; `nil` if the node is in service.
     package var drain: NodeDrain?
     /// What the node waits for; `nil` unless it is draining and has something to wait for.
     package var step: Step?
@@ -41,11 +41,12 @@ package struct DrainReport: Hashable, Sendable {
     package var timeLeft: Duration?
     /// How many tasks run on the node.
     package var runningCount = 0
-    /// Up to `unmovableMax` tasks that run past the deadline, being `unsaved` or not restartable.
+    /// Up to `unmovableMax` tasks that run past the drain's deadline, because they may not restart
+    /// or their checkpoint would be lost.
     package var unmovable: [TaskID] = []
-    /// The `unmovable` tasks whose checkpoint would be lost.
+    /// The tasks that run past the drain's deadline because their checkpoint would be lost.
     package var unsaved: [Unsaved] = []
-    /// Whether checkpointing the `unsaved` tasks timed out; each still moves if it later succeeds.
+    /// Whether checkpointing the `unsaved` tasks timed out; a later success still requeues a task.
     package var isStalled = false
     /// How many stored inputs, outputs and logs have no copy on another node.
     package var uncopiedCount = 0
@@ -61,6 +62,6 @@ package struct DrainReport: Hashable, Sendable {
         (self.isStalled, self.uncopiedCount) = (isStalled, uncopiedCount)
     }
 
-    /// How many unmovable tasks a report names.
+    /// The most tasks that a report lists as running past the drain's deadline.
     package static let unmovableMax = 64
 }

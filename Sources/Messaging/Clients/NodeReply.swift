@@ -11,7 +11,7 @@ package enum NodeReply: Sendable {
     case imageCopies(Int)
     /// This many disks are known to hold the tree.
     case treeCopies(Int)
-    /// Members that store the tree; empty when no reachable one does.
+    /// The nodes that store the tree; empty when no reachable one does.
     case treeHolders([BlobPeer])
     /// How many reachable nodes store each requested tree; 2 means two or more.
     case copyCounts([Int])
@@ -25,7 +25,7 @@ package enum NodeReply: Sendable {
     case canceled([TaskID])
     /// The request is done or in progress.
     case accepted
-    /// A log excerpt and its attempt, `nil` if the task has not run (retry from the same cursor).
+    /// A log excerpt; `attempt` is `nil` if the task has not run, so retry from the same cursor.
     case log(LogChunk, attempt: FencingToken?)
     /// What a running task uses at this moment.
     case usage(UsageSample)

@@ -47,7 +47,7 @@ package struct Refusal: Error, Hashable, Sendable {
     package static let noSuchTree = Refusal(
         .conflict, "this node does not have the task's input files; upload them again")
 
-    /// The request needs a running task.
+    /// The task has ended, but the request needs it to be running.
     package static func endedTask(_ task: TaskID) -> Refusal {
         Refusal(.conflict, "task \(task) is not running any more")
     }

@@ -41,7 +41,7 @@ package struct TieredSeries<Value: Equatable & Sendable>: Sendable {
         for index in tiers.indices { Self.add(value, to: &tiers[index], at: now, merge) }
     }
 
-    /// The samples that overlap a period, from the finest tier that covers its length.
+    /// The samples that overlap a period, at the finest resolution that can cover its length.
     package func samples(from start: WallTime, to end: WallTime) -> TimeSeries<Value> {
         let length = end.milliseconds - start.milliseconds
         var tier =

@@ -18,7 +18,7 @@ package struct WaitReason: Hashable, Sendable {
         case paused
         /// No reachable node can run the task, however much room it has.
         case noEligibleNode = "no_eligible_node"
-        /// The only possible nodes do not advertise whether they can run the task.
+        /// The only candidate nodes do not advertise whether they can run the task.
         case unknownEligibility = "unknown_eligibility"
         /// Only drained nodes could run the task.
         case drained
@@ -32,7 +32,7 @@ package struct WaitReason: Hashable, Sendable {
         case ranks
         /// No obstacle is known; the task awaits its turn.
         case turn
-        /// A parent has not ended.
+        /// A task that this one depends on has not ended.
         case parents
         /// The start time has not come.
         case startTime = "start_time"

@@ -6,7 +6,7 @@ package enum Firewall: String, Sendable {
 
     /// The ports that ranks may use; MPI, NCCL and Gloo choose their own.
     package static let rankPorts: ClosedRange<UInt16> = 1_024...65_535
-    /// How many networks a command names.
+    /// The most networks listed in one printed firewall command.
     private static let networksMax = 16
 
     /// Instructions for opening closed ports, on a host whose firewall may be unknown.

@@ -2,9 +2,9 @@ package import Model
 
 /// A message between nodes, carried as the payload of a verified membership packet.
 package enum PeerMessage {
-    /// For the task table.
+    /// An encoded message for the receiver's task table.
     case table(ArraySlice<UInt8>)
-    /// For the lock.
+    /// An encoded message of the lock protocol.
     case lock(ArraySlice<UInt8>)
     /// Reads one of the receiver's logs, waiting for output if there is none yet.
     case logQuery(LogQuery)

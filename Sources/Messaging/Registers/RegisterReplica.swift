@@ -20,7 +20,7 @@ package protocol RegisterMap: Sendable {
     func writes(of key: Key) -> [DurableWrite]
 }
 
-/// Names a write of a `RegisterReplica`.
+/// Identifies a disk write of a `RegisterReplica`.
 package struct RegisterTicket: Hashable, Sendable {
     var value: UInt64
 }
@@ -95,7 +95,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
             }
     }
 
-    /// Takes in a peer's rows; there is no output unless the map has changed.
+    /// Merges a peer's rows; returns no actions unless the map has changed.
     package mutating func learn(
         _ rows: [Map.Row], from peer: NodeID, using random: inout SeededGenerator
     )
@@ -110,9 +110,9 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
 
     // MARK: Repair
 
-    /// Sends the map to newly reachable members, without waiting for the next fingerprint exchange.
+    /// Sends the map to newly reachable nodes, without waiting for the next fingerprint exchange.
     ///
-    /// Only the few members with the lowest IDs send it.
+    /// Only the few nodes with the lowest IDs send it.
     package mutating func peersChanged(_ peers: [NodeID]) -> [Output] {
         guard peers != self.peers else { return [] }
         let (former, present) = (Set(self.peers), Set(peers))

@@ -2,13 +2,13 @@
 package indirect enum ArrayRole: Hashable, Sendable {
     /// The array itself, which users see; it never runs.
     case array(ArraySpec)
-    /// A task that runs some of the members.
+    /// A task that runs some of the array's members.
     case chunk(ChunkSpec)
     /// A record that keeps the results of consecutive collected chunks; it never runs or ends.
     case results(array: TaskID, page: Int)
 }
 
-/// The members that one container runs, one after another.
+/// The array members that one container runs, one after another.
 package struct ChunkSpec: Hashable, Sendable {
     /// The array.
     package var array: TaskID
@@ -18,7 +18,7 @@ package struct ChunkSpec: Hashable, Sendable {
     package var indices: MemberIndices
     /// The per-member input texts of the whole array, if any.
     package var entries: FileTree?
-    /// Each member's timeout, if there are several; the spec's timeout is for the whole chunk.
+    /// The timeout per array member, if the chunk has several; the task's timeout covers them all.
     package var memberTimeout: Duration?
 
     /// Describes a chunk.
@@ -33,9 +33,9 @@ package struct ChunkSpec: Hashable, Sendable {
         self.memberTimeout = memberTimeout
     }
 
-    /// Whether `magpie-chunk` runs the members and frames their output.
+    /// Whether the chunk has several array members, which `magpie-chunk` runs with framed output.
     ///
-    /// A chunk's only member runs directly as the container's program, with a plain log.
+    /// A single member runs directly as the container's program, with a plain log.
     package var hasSeveralMembers: Bool { indices.count > 1 }
 }
 

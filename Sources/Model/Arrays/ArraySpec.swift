@@ -15,7 +15,7 @@ package struct ArraySpec: Hashable, Sendable {
 
     /// The sizes that a chunk may have.
     package static let chunkSizes = 1...1_024
-    /// The range of `parallelMax`, bounded since a stop must close each running chunk.
+    /// The range of `parallelMax`; bounded, since stopping an array must close each running chunk.
     package static let parallelLimits = 1...16_384
     /// The range of `failuresMax`, bounded since each failed chunk keeps its record.
     package static let failureLimits = 1...10_000
@@ -44,15 +44,15 @@ package struct ArraySpec: Hashable, Sendable {
     }
 }
 
-/// The layout of an array's entries in a file tree, so a node can read just one chunk's entries.
+/// How array members' input texts (entries) are stored in a tree, so a node can read one chunk's.
 ///
 /// Member 1 has the first entry. Each file holds `pageSize` entries, each ending in a NUL byte.
 package enum ArrayEntries {
     /// How many entries a file holds; the last file may hold fewer.
     package static let pageSize = 1_024
-    /// The longest entry; Linux passes no argument or variable above 128 KiB to a program.
+    /// The longest input text of an array member; Linux limits an argument or variable to 128 KiB.
     package static let sizeBytesMax = 64 << 10
-    /// The placeholder in a command that is replaced by the member's entry.
+    /// The placeholder in a command that is replaced by the array member's input text.
     package static let placeholder = "{}"
 
     /// The file that holds a member's entry, and the entry's place in it; `nil` for index 0.

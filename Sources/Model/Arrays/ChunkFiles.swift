@@ -2,9 +2,9 @@
 package struct OutputPart: Hashable, Sendable {
     /// The tree.
     package var tree: BlobDigest
-    /// The tree's `AttemptOutputs.marks`.
+    /// The output marks: a tree that lists the inputs that were deleted or left unchanged.
     package var marks: BlobDigest?
-    /// The first member index of the chunk that wrote the tree; `nil` for a task.
+    /// The lowest array index in the chunk that wrote the tree; `nil` outside an array.
     package var firstIndex: UInt32?
     /// The trees of the chunks that retried this chunk's failed members.
     ///
@@ -22,7 +22,7 @@ package struct OutputPart: Hashable, Sendable {
     }
 }
 
-/// The files that an ended chunk has left.
+/// The output files of an ended chunk.
 package struct ChunkFiles: Sendable {
     private let tree: BlobDigest
     private let marks: BlobDigest?

@@ -3,9 +3,9 @@
 /// It reads incrementally and buffers at most one line. It detects gaps: each line has a checksum,
 /// and each piece of output has its offset in the member's output.
 package struct ChunkLog: Sendable {
-    /// What the log says about a member, which is named by its position in the chunk.
+    /// What the log says about an array member, identified by its position in the chunk.
     package enum Event: Hashable, Sendable {
-        /// The member has started.
+        /// The array member has started.
         case started(position: Int, at: WallTime)
         /// The member wrote these bytes; reading can resume at the entry's `endOffset`.
         case output(position: Int, LogEntry)
@@ -17,7 +17,7 @@ package struct ChunkLog: Sendable {
         case diagnostic(LogEntry)
     }
 
-    /// How a member ended.
+    /// How an array member ended.
     package struct End: Hashable, Sendable {
         /// Why a member ended; the raw values are in the log.
         package enum Cause: UInt8, Sendable {
@@ -27,13 +27,13 @@ package struct ChunkLog: Sendable {
             case timedOut
             /// The member failed after the OOM killer ended one of its processes.
             case outOfMemory
-            /// The chunk was stopped while it ran.
+            /// The chunk was stopped while this array member ran.
             case stopped
         }
 
         /// The exit code, or 128 plus the fatal signal.
         package var exitCode: Int32
-        /// Why the member ended.
+        /// Why the array member ended.
         package var cause: Cause
         /// The start time.
         package var started: WallTime
@@ -46,9 +46,9 @@ package struct ChunkLog: Sendable {
         package var isSuccess: Bool { exitCode == 0 && cause == .exited }
     }
 
-    /// Each member's end, once read, by position.
+    /// Each array member's outcome, by position in the chunk; `nil` until it is read from the log.
     package private(set) var ends: [End?]
-    /// The most recently started member; `nil` once its end has been read.
+    /// The position of the array member that started last; `nil` once its exit has been read.
     package private(set) var running: Int?
     /// The paths in `/work` of files that one member wrote and a later one overwrote.
     package private(set) var overwritten: [[UInt8]] = []
@@ -59,7 +59,7 @@ package struct ChunkLog: Sendable {
     private var lines = ChunkLogLines()
     /// How many bytes of each member's output were reported, gaps included.
     private var reportedSizes: [UInt64]
-    /// The first member whose gaps are reported; earlier ones ran before reading began.
+    /// The first array member whose missing output is reported; earlier ones predate this read.
     private var firstExpected: Int?
 
     /// Prepares to read a log.

@@ -3,7 +3,7 @@
 /// A line is the `mark` byte, escaped records, eight hex digits of their FNV-1a hash, and a
 /// newline. The records contain neither delimiter, so a member's output cannot imitate a line.
 struct ChunkLogLines: Sendable {
-    /// The line so far, without its mark; `nil` between lines.
+    /// The current partial line, without its start byte; `nil` between lines.
     private var open: [UInt8]?
 
     /// The longest line accepted; more than the writer ever emits.
@@ -13,11 +13,11 @@ struct ChunkLogLines: Sendable {
     static var newline: UInt8 { 0x0A }
     /// The byte that encodes a newline in a member's output.
     static var innerNewline: UInt8 { 0x1F }
-    /// The byte before a literal `escape`, `mark` or `innerNewline`, which gets `escapedBit`.
+    /// Precedes a literal `escape`, `mark` or `innerNewline` byte, which has `escapedBit` set.
     static var escape: UInt8 { 0x1D }
     static var escapedBit: UInt8 { 0x40 }
 
-    /// Takes the next bytes; returns the records of each intact line that they complete.
+    /// Parses more of the log; returns the records of each intact line that `bytes` completes.
     mutating func read(_ bytes: [UInt8]) -> [[UInt8]] {
         var whole: [[UInt8]] = []
         var rest = bytes[...]

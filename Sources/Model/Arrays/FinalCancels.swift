@@ -3,7 +3,7 @@
 /// A member's cancel can race with the array's close and reach only some nodes. The close carries
 /// this list so that all nodes agree.
 package struct FinalCancels: Hashable, Sendable {
-    /// The size limit of `text`, which shares the outcome's reason with the array's message.
+    /// The size limit of `text`, which must fit in the outcome's reason beside the array's message.
     package static let sizeBytesMax = 360
 
     /// The first chunk that the array has not reached.

@@ -31,7 +31,7 @@ package struct MemberIndices: Hashable, Sendable {
         for index in indices { append(index...index) }
     }
 
-    /// Whether a spec can hold the set.
+    /// Whether the set is within an array's limits on indices and ranges.
     package var isWithinBounds: Bool { count <= Self.countMax && runs.count <= Self.runsMax }
 
     /// Appends every `step`-th index of `range`, which must lie above all existing indices.

@@ -3,7 +3,7 @@
 /// It is encoded in `OutcomeReason`, so it accompanies the outcome in the attempt's row, the lock
 /// and `recover-lock`.
 package struct AttemptOutputs: Hashable, Sendable {
-    /// What was kept of `/work`; `nil` when there was nothing to keep.
+    /// The files stored from `/work`; `nil` when there was nothing to store.
     package var files: FileTree?
     /// A tree that lists the deleted inputs, and the unchanged inputs in `files`; `nil` if none.
     package var marks: FileTree?
@@ -15,7 +15,7 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failedMembers: MemberBitmap?
     /// Whether there may be output that `log` lacks, because it could not be stored.
     package var isLogUnstored = false
-    /// Whether the outputs come from the attempt's row, since the cancel's outcome had none.
+    /// Whether the outputs were copied from the attempt's row into a cancel outcome that had none.
     package var isFromRow = false
     /// A message listing output files that one chunk member wrote and a later one overwrote.
     package var overwritten: String?
@@ -36,6 +36,6 @@ package struct AttemptOutputs: Hashable, Sendable {
     /// Whether there is nothing to record.
     package var isEmpty: Bool { self == AttemptOutputs() }
 
-    /// The stored trees.
+    /// The trees of the attempt's files, output marks, log and checkpoint.
     package var trees: [FileTree] { [files, marks, log, checkpoint?.tree].compactMap { $0 } }
 }

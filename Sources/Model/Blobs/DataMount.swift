@@ -2,7 +2,7 @@
 package struct DataMount: Hashable, Sendable {
     /// The set's name.
     package var name: String
-    /// The start of the version's digest; `nil` asks for the current version.
+    /// A prefix of the version's digest; `nil` asks for the current version.
     package var version: String?
     /// The absolute path in the container.
     package var path: String

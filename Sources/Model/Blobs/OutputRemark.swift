@@ -16,7 +16,7 @@ package struct OutputRemark: Hashable, Sendable {
         case missingLocale = "missing_locale"
         /// The kernel refused to start a process or thread, because of the task's limit.
         case processLimit = "process_limit"
-        /// A project's task left new files in the home, where no path was part of the run.
+        /// A project's task left new files in its home folder, outside any `--home-path`.
         case homeFiles = "home_files"
         /// A project's task left new files in the home's dot folders, such as `.config`.
         case homeSettings = "home_settings"

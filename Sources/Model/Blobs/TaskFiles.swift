@@ -4,7 +4,7 @@ package struct TaskFiles: Hashable, Sendable {
     package var inputs: FileTree?
     /// Glob patterns, relative to `/work`, of the files to keep; empty for all new and changed ones.
     package var downloads: [String]
-    /// The name in `/work` of a local program that was uploaded because the command names it.
+    /// The name in `/work` of the command's local program, which was uploaded as a fallback.
     ///
     /// It runs only if the container lacks the command. Otherwise the task runs without files.
     package var fallbackProgram: String?
@@ -15,7 +15,7 @@ package struct TaskFiles: Hashable, Sendable {
 
     /// Where the files are in the container.
     package static let directory = "/work"
-    /// The folder in `/work` that holds the task's home, if paths in that are part of the run.
+    /// The folder in `/work` that is mounted as the task's home, so files there can be outputs.
     package static let homeFolder = ".magpie-home"
     /// The most download patterns of one task.
     package static let downloadsMax = 1_024
@@ -30,9 +30,9 @@ package struct TaskFiles: Hashable, Sendable {
     }
 }
 
-/// The files that a parent with `--delete` deleted.
+/// The files deleted by a parent task that ran with `--delete`.
 ///
-/// Copies uploaded for a dependent are omitted too, unless modified after the parent's submission.
+/// A dependent task's uploaded copies are omitted too, unless edited after the parent's submission.
 package struct ImportedDeletions: Hashable, Sendable {
     /// The `AttemptOutputs.marks` of all the parent's chunks or ranks, even those without files.
     package var marks: Set<BlobDigest> = []
@@ -41,11 +41,11 @@ package struct ImportedDeletions: Hashable, Sendable {
     /// Whether the parent submitted this task; its deletions then apply to uploads of any age.
     package var isSubmitter = false
 
-    /// Starts with an empty `marks`.
+    /// Creates deletions limited to `patterns`, with no output marks yet.
     package init(patterns: [String]) { self.patterns = patterns }
 }
 
-/// What a task takes from the outputs of one parent.
+/// The files that a task imports from the outputs of one parent task.
 package struct ImportedFiles: Hashable, Sendable {
     /// The parent.
     package var parent: TaskID
@@ -53,9 +53,9 @@ package struct ImportedFiles: Hashable, Sendable {
     ///
     /// For a retried array, the earlier arrays' chunks come first.
     package var parts: [OutputPart]
-    /// The file or folder to take, which keeps its path; empty for everything.
+    /// The file or folder to import, at the same path; empty for everything.
     package var path: String
-    /// The parent's `TaskSpec.omittedMemberCount`.
+    /// If the parent is an array's retry, how many incomplete array members it left out.
     package var omittedMemberCount = 0
     /// The first notice of overwritten files (`AttemptOutputs.overwritten`) in the parent's chunks.
     package var overwritten: String?
@@ -63,7 +63,7 @@ package struct ImportedFiles: Hashable, Sendable {
     package var checkpoint: ImportedCheckpoint?
     /// The parent's deleted files, if it has `--delete` or both tasks are Slurm jobs.
     package var deletions: ImportedDeletions?
-    /// In a project, the tasks whose files the parent started from; its own files replace theirs.
+    /// In a project, the tasks whose files the parent started from; the parent's versions win.
     package var ancestors: [TaskID]?
 
     /// Describes an import.

@@ -1,6 +1,6 @@
-/// Installed folders that travel with a task, such as a Python environment.
+/// Installed folders that are uploaded with a task, such as a Python environment.
 ///
-/// Installed programs hold absolute paths, so the task sees each folder where the user has it.
+/// Installed programs hold absolute paths, so each folder keeps its path in the container.
 package struct TaskSoftware: Hashable, Sendable {
     /// A tree that is mounted read-only.
     package struct Folder: Hashable, Sendable {
@@ -32,7 +32,7 @@ package struct TaskSoftware: Hashable, Sendable {
     package var folders: [Folder] = []
     /// Symlinks that map the user's local paths to the folders and `/work`, outermost first.
     package var links: [Link] = []
-    /// Directories that go before the container's own `PATH`.
+    /// Directories that are prepended to the container's own `PATH`.
     package var searchPath: [String] = []
     /// The machine that the programs were built for, as `uname -m` prints it; `nil` for any.
     package var architecture: String?

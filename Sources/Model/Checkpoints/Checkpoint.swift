@@ -77,7 +77,7 @@ package struct CheckpointStart: Hashable, Sendable {
     /// Why a newer checkpoint may have been missed; `nil` if none was.
     package var caveat: Caveat?
 
-    /// Describes a start.
+    /// Describes the checkpoint that an attempt started from.
     package init(time: WallTime?, caveat: Caveat? = nil) {
         self.time = time
         self.caveat = caveat

@@ -16,17 +16,17 @@ package struct CheckpointRequest: Hashable, Sendable {
     package enum Step: Hashable, Sendable {
         /// Store the folder as a checkpoint.
         case whole
-        /// Store the folder as this rank's part; without a `round`, record it in the attempt's row.
+        /// Store this rank's folder for merging; with no `round`, record it in the attempt's row.
         case read(round: UInt64?)
-        /// Answer `unchanged` if the folder has not changed since the `previous` part was read.
+        /// Answer `unchanged` if this rank's folder is unchanged since it was read as `previous`.
         case confirm(round: UInt64)
-        /// Apply the changes in these parts to the `previous` checkpoint; only on rank 0.
+        /// Merge the ranks' stored folders into the `previous` checkpoint; only on rank 0.
         case merge(round: UInt64, Parts)
     }
 
     /// The ranks' trees of one round, all stored on this node.
     package struct Parts: Hashable, Sendable {
-        /// One for each rank, from 0; `nil` for a rank that was lost, or is `unstarted`.
+        /// Each rank's stored folder, by rank; `nil` if the rank was lost or never started.
         package var trees: [BlobDigest?]
         /// The ranks whose programs never ran, and so have changed nothing.
         package var unstarted: Set<Int>
@@ -49,7 +49,7 @@ package struct CheckpointRequest: Hashable, Sendable {
     package var files: TaskFiles
     /// Why the checkpoint is taken now.
     package var occasion: Occasion
-    /// The tree of the attempt's last or initial checkpoint; `nil` if none is known.
+    /// The checkpoint tree that the attempt last stored or started from; `nil` if none is known.
     package var previous: BlobDigest?
 
     /// Describes a request.

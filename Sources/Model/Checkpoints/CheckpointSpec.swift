@@ -2,12 +2,12 @@
 package struct CheckpointSpec: Hashable, Sendable {
     /// The checkpoint that one member of a retried array starts from.
     package struct MemberStart: Hashable, Sendable {
-        /// The member.
+        /// The array member's index.
         package var index: UInt32
-        /// Its newest checkpoint in the earlier array.
+        /// The array member's newest checkpoint from before the retry.
         package var checkpoint: Checkpoint
 
-        /// Describes a member's start.
+        /// Pairs an array member with the checkpoint that it resumes from.
         package init(index: UInt32, checkpoint: Checkpoint) {
             self.index = index
             self.checkpoint = checkpoint
@@ -27,7 +27,7 @@ package struct CheckpointSpec: Hashable, Sendable {
     /// The starting checkpoints of a retried array's members, in index order.
     package var memberStarts: [MemberStart] = []
 
-    /// The folder name for all of `/work`; only changes to the inputs are stored.
+    /// The folder name that means all of `/work`; only differences from the inputs are then stored.
     package static let wholeWork = "."
     /// How many folders a task may name.
     package static let foldersMax = 16
@@ -35,7 +35,7 @@ package struct CheckpointSpec: Hashable, Sendable {
     package static let intervalDefault: Duration = .seconds(300)
     /// The intervals that a task may have.
     package static let intervals: ClosedRange<Duration> = .seconds(1) ... .seconds(7 * 86_400)
-    /// How many members of one retry can resume.
+    /// The most members of a retried array that can resume from a checkpoint.
     package static let memberStartsMax = 1_024
 
     /// Describes a task's checkpoints.
@@ -77,10 +77,10 @@ package struct CheckpointSpec: Hashable, Sendable {
     /// Whether only one folder below `/work` is stored, which is all that release 0.3.0 supports.
     package var isSingleFolder: Bool { folders.count == 1 && !coversWork }
 
-    /// The first folder that is stored, or `wholeWork` if all of it is.
+    /// The first checkpoint folder, or `.` if all of `/work` is stored.
     package var folder: String { coversWork ? Self.wholeWork : folders.first ?? "" }
 
-    /// The trees that the task, or its members, start from.
+    /// The checkpoint trees that the task, or the array's members, start from.
     package var startTrees: [FileTree] {
         (start.map { [$0.tree] } ?? []) + memberStarts.map(\.checkpoint.tree)
     }
@@ -134,7 +134,7 @@ extension CheckpointSpec: WireCodable {
 }
 
 extension FieldFormat<CheckpointSpec?> {
-    /// The format of the field for single-folder specs, or of the field for all other specs.
+    /// The wire format of a checkpoint spec; rejects a spec whose `isSingleFolder` differs.
     static func checkpoint(isSingleFolder: Bool) -> Self {
         Self(
             write: { $0?.encode(into: &$1) },

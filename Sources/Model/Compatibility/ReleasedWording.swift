@@ -47,7 +47,7 @@ extension OutcomeReason.Cause {
         }
     }
 
-    /// Parses a skipped run's reason strictly, since a false match could skip later runs.
+    /// Parses why a scheduled run was skipped; strictly, since a false match could skip later runs.
     private static func skipped(_ text: String) -> Self? {
         guard
             let skip = OutcomeReason.Skip.allCases.first(where: {

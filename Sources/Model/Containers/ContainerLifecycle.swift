@@ -7,7 +7,7 @@ package enum ContainerCommand: Hashable, Sendable {
     case start
     /// Send a signal to the program's first process; ignored when it has ended.
     case signal(Int32)
-    /// Send the task's stop signal, else its image's, else SIGTERM; ignored after the end.
+    /// Send the task's stop signal, else its image's, else SIGTERM; ignored once the program exits.
     case stop(Int32?)
     /// Save why the container is about to be stopped, in case the daemon restarts. A failed write
     /// does not delay the stop.
@@ -45,9 +45,9 @@ package enum EndCause: Hashable, Sendable {
     case withdrawn
     /// The lease ended, or another node turned out to hold the claim.
     case forfeited
-    /// The pool for tasks without `--memory` ran out; this task used most, so it fails.
+    /// The memory shared by tasks without `--memory` ran out; this task used most, so it fails.
     case outOfMemory
-    /// The task has no `--memory`, and is requeued to make room for one that has.
+    /// The task has no `--memory`, and is requeued to make room for a task that reserves memory.
     case displaced
     /// The node's disk was nearly full, and this task had written most: it fails.
     case filledDisk
@@ -62,7 +62,7 @@ package enum EndCause: Hashable, Sendable {
     /// Rank 0 gave up before any rank started: not counted as an attempt.
     case abandoned
 
-    /// The causes without a detail, by the names under which they are stored.
+    /// The stored name of each cause that has no associated value.
     private static let names: KeyValuePairs<String, EndCause> = [
         "canceled": .canceled, "timedOut": .timedOut, "handedBack": .handedBack,
         "drained": .drained, "withdrawn": .withdrawn, "forfeited": .forfeited,
@@ -138,7 +138,7 @@ package enum PauseNews: Hashable, Sendable {
     /// The container stays frozen despite a resume command.
     case refused
 
-    /// How long before the lease deadline the guard freezes containers; `Sources/Guard` has a copy.
+    /// How long before the lease ends the guard freezes containers; duplicated in `Sources/Guard`.
     package static let lead: Duration = .seconds(1)
 }
 

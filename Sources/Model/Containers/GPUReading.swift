@@ -85,7 +85,7 @@ package struct GPUUsage: Hashable, Sendable {
 
 /// The label that names the model of a node's GPUs.
 package enum GPULabel {
-    /// What precedes the model.
+    /// The text before the GPU model in the label.
     package static let prefix = "gpu="
 
     /// Whether a label meets a GPU model constraint, ignoring case, `-` and `_`.

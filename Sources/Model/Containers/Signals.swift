@@ -1,6 +1,6 @@
 /// The signals of Linux by name.
 package enum SignalName {
-    /// The largest number.
+    /// The largest signal number.
     package static let numberMax: Int32 = 64
     /// The first real-time signal as the C library counts them.
     private static let firstRealTime: Int32 = 34

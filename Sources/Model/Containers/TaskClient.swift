@@ -1,12 +1,12 @@
 /// The client's paths in a container; they are in `/dev` to avoid hiding an image's files.
 package enum TaskClient {
-    /// The node's `client`; the commands are links to it.
+    /// The path of the node's `client` binary in the container; each command is a link to it.
     package static let program = "/dev/.magpie-program"
     /// The folder with the client's commands and socket.
     package static let folder = "/dev/.magpie-client"
     /// The folder with the command `client`.
     package static let commands = "\(folder)/bin"
-    /// The folder with `slurmNames`.
+    /// The folder with the Slurm commands that the client implements.
     package static let slurmCommands = "\(folder)/slurm"
     /// A folder that exists if the task may use the API, even while the daemon is down.
     package static let socketFolder = "\(folder)/api"

@@ -98,7 +98,7 @@ package struct ImageName: Hashable, Comparable, Sendable, LosslessStringConverti
         }
     }
 
-    /// Lower case letters and digits, with single separators (`.`, `_`, `__`, hyphens) between.
+    /// Whether `text` is lower-case letters and digits, joined by `.`, `_`, `__` or hyphens.
     private static func isPathComponent(_ text: Substring) -> Bool {
         let bytes = Array(text.utf8)
         guard let first = bytes.first, let last = bytes.last, isAlphanumeric(first),

@@ -18,7 +18,7 @@ package struct ImagePart: Hashable, Sendable {
     /// The maximum size of a manifest, the only part whose size is not known in advance.
     package static let manifestSizeBytesMax: UInt64 = 4 << 20
 
-    /// Makes a description.
+    /// Describes one file of an image.
     package init(digest: ImageDigest, sizeBytesMax: UInt64, presentBytes: UInt64 = 0) {
         self.digest = digest
         self.sizeBytesMax = sizeBytesMax

@@ -2,7 +2,7 @@ import Model
 
 /// The signed accusations against one member's current incarnation, one per accuser.
 struct Accusations: Sendable {
-    /// In order of arrival; at most `quorum`.
+    /// The accusations in order of arrival; at most `quorum`.
     private(set) var statements: [SuspectStatement] = []
 
     /// How many distinct accusers confirm a suspicion without a failed probe by this node.
@@ -15,12 +15,12 @@ struct Accusations: Sendable {
     /// Whether the accusations have reached the quorum.
     var isConfirmed: Bool { count >= Accusations.quorum }
 
-    /// Whether an accusation by this node would count; checked before its signature.
+    /// Whether `accuser` is new and the quorum is not yet reached; checked before the signature.
     func isNews(_ accuser: NodeID) -> Bool { !isConfirmed && self[accuser] == nil }
 
     subscript(accuser: NodeID) -> SuspectStatement? { statements.first { $0.accuser == accuser } }
 
-    /// Adds a verified accusation that `isNews`.
+    /// Adds a verified accusation; `isNews` must hold for its accuser.
     mutating func add(_ statement: SuspectStatement) {
         precondition(!isConfirmed, "a confirmed suspicion takes no more accusations")
         statements.append(statement)

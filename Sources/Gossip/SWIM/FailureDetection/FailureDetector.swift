@@ -20,10 +20,10 @@ struct FailureDetector: Sendable {
         case spread([SuspectStatement])
     }
 
-    /// How many more dead members are tried when one has answered.
+    /// How many other dead members are probed when a dead member answers.
     private static let reconnectionFanout = 2
-    /// For how many probe intervals after a probe fails a challenge from its target is taken as a
-    /// late reply.
+    /// How long, in probe intervals, a challenge from the target of a failed probe still counts as
+    /// a late reply to that probe.
     private static let lateIntervalsMax = 60
 
     /// The probes in flight, and the suspects that wait for one.
@@ -66,10 +66,10 @@ struct FailureDetector: Sendable {
         return context.configuration.rumourInterval * (score * score) / 2
     }
 
-    /// Whether `probeNext` is due.
+    /// Whether the next regular round-robin probe is due.
     func isRoundProbeDue(at now: Instant) -> Bool { nextRoundProbe <= now }
 
-    /// Whether `reconnect` is due.
+    /// Whether the next probe of a dead member is due.
     func isReconnectionDue(at now: Instant) -> Bool { nextReconnection <= now }
 
     /// Whether a probe with this number awaits an ack from this member.
@@ -153,7 +153,7 @@ struct FailureDetector: Sendable {
         return nil
     }
 
-    /// Probes as many waiting suspects as there is room for.
+    /// Starts probes of queued suspects, up to the limit on concurrent probes.
     mutating func probeSuspects(table: MemberTable, context: inout NodeContext) -> [Action] {
         var actions: [Action] = []
         while hasRoomForSuspect, let next = probes.dequeue() {
@@ -328,7 +328,7 @@ struct FailureDetector: Sendable {
         }
     }
 
-    /// Accepts due quorums of accusations, and declares members dead when their timer expires.
+    /// Confirms suspicions with enough accusers when due, and declares expired suspects dead.
     mutating func advanceSuspicions(
         table: inout MemberTable, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> [Action] {

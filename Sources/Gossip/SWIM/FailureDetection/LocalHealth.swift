@@ -15,7 +15,7 @@ struct LocalHealth: Hashable, Sendable {
     /// The multiplier for probe intervals and timeouts.
     var stretch: Double { Double(score + 1) }
 
-    /// A probe was answered.
+    /// Improves the score by one, after a probe was answered.
     mutating func improve() { score = max(score - 1, 0) }
 
     /// Updates the score after a probe got no ack.
@@ -27,7 +27,7 @@ struct LocalHealth: Hashable, Sendable {
         if nacks < nacksExpected { degrade(by: nacksExpected - nacks) } else { improve() }
     }
 
-    /// Others suspect this node: it must have been slow.
+    /// Worsens the score by one: being suspected by others suggests that this node was slow.
     mutating func wasSuspected() { degrade(by: 1) }
 
     /// Records that this process stalled for `count` probe intervals.

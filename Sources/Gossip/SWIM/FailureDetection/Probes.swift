@@ -35,7 +35,7 @@ struct Probe: Hashable, Sendable {
     var isOutOfTurn: Bool { reason == .suspicion || reason == .streamEnd }
     var nacksExpected: Int { helpers.count }
     var nacks: Int { nacksExpected - silentHelpers.count }
-    /// The helpers that have sent a nack, and so are in reach.
+    /// The helpers that have sent a nack, and so are reachable.
     var reachableHelpers: [NodeID] { helpers.filter { !silentHelpers.contains($0) } }
 
     /// The probe's next deadline.
@@ -122,7 +122,7 @@ struct Probes: Sendable {
     /// Ends a member's wait for a probe.
     mutating func cancel(_ target: NodeID) { waiting.removeAll { $0 == target } }
 
-    /// The member that has waited longest.
+    /// Removes and returns the suspect that has waited longest for a probe.
     mutating func dequeue() -> NodeID? {
         waiting.isEmpty ? nil : waiting.removeFirst()
     }

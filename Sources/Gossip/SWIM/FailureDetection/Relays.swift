@@ -1,17 +1,17 @@
 import Model
 
-/// Pings on behalf of other members.
+/// The indirect pings that this node is sending on behalf of other members.
 ///
-/// They are limited in total and per origin, so that no member can monopolize this node or use it
-/// to flood another.
+/// They are limited in total and per requester (origin), so that no member can monopolize this node
+/// or use it to flood another.
 struct Relays: Sendable {
     /// A ping on behalf of another member.
     struct Relay: Hashable, Sendable {
         let origin: NodeID
-        /// The origin's number for its probe.
+        /// The probe number chosen by the member that requested the ping.
         let number: UInt64
         let target: NodeID
-        /// When the origin is sent a nack, if there is no ack yet.
+        /// When the requesting member is sent a nack, if the target has not acked.
         let nackAt: Instant
         let endsAt: Instant
         var isNacked = false
@@ -33,7 +33,7 @@ struct Relays: Sendable {
 
     /// The most relayed pings in flight.
     static let activeMax = 256
-    /// The most relayed pings in flight for one origin.
+    /// The most relayed pings in flight for one requesting member.
     static let perOriginMax = 32
 
     var count: Int { active.count }
@@ -56,7 +56,7 @@ struct Relays: Sendable {
         return end(key)
     }
 
-    /// Ends expired relays; returns the relays whose origin is due a nack.
+    /// Ends expired relays; returns the relays whose requester must now be sent a nack.
     mutating func expire(at now: Instant) -> [Relay] {
         var silent: [Relay] = []
         for key in active.keys.sorted() {

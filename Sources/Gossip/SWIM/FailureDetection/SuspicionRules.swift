@@ -15,11 +15,12 @@ import Model
 enum SuspicionRules {
     /// How an accusation has arrived.
     enum Origin {
-        /// Without a quorum: to or from a witness, as a death reminder, or from an older release.
+        /// The accusation arrived without a quorum: between accuser and witness, as a reminder of a
+        /// death, or from an older release.
         case single
-        /// With enough others about the same member to confirm the suspicion.
+        /// The accusation arrived with enough others about the member to confirm the suspicion.
         case quorum
-        /// In another member's full member list.
+        /// The accusation arrived in another member's full member list.
         case memberList
     }
 
@@ -41,7 +42,7 @@ enum SuspicionRules {
         var congestionEnd: Instant
     }
 
-    /// The most accusations that `drawReminders` adds to a probe, leaving room for a payload.
+    /// The most accusations against dead members in one probe; leaves room for a piggyback payload.
     static let remindersMax = 8
 
     /// A suspicion that starts at this moment; `count` includes this node and the suspect.
@@ -80,8 +81,8 @@ enum SuspicionRules {
         member.suspicion = suspicion
         markSuspect(member, in: &table, at: context.now, emit: emit)
         guard isCredible, !member.accusations.isConfirmed else { return [] }
-        // Ask witnesses after the first failed probe, unless others already accuse, and after the
-        // third and later ones. After the second, their replies are still pending.
+        // Ask witnesses after failed probe 1 (unless other accusers exist), and from probe 3 on.
+        // After probe 2, their replies to the first request are still pending.
         let count = suspicion.reportCount
         guard count > 2 || count == 1 && accusers.isEmpty else { return accusers }
         let witnesses = Witnesses.choose(
@@ -89,7 +90,7 @@ enum SuspicionRules {
         return accusers + witnesses.filter { !accusers.contains($0) }
     }
 
-    /// Clears a member that has answered this node's probe.
+    /// Clears the suspicion of a member that has answered this node's probe.
     static func probeAnswered(
         by node: NodeID, table: inout MemberTable, context: NodeContext,
         emit: (GossipEffect) -> Void
@@ -159,7 +160,7 @@ enum SuspicionRules {
 
     // MARK: Timers
 
-    /// When `acceptDue` or `expire` next has work.
+    /// When a quorum of accusations is next due for acceptance, or a suspicion expires.
     static func nextDeadline(in table: MemberTable, patience: Patience, context: NodeContext)
         -> Instant?
     {
@@ -172,7 +173,7 @@ enum SuspicionRules {
         return next
     }
 
-    /// Accepts the quorums that this node has collected itself; returns them for gossip.
+    /// Accepts the due quorums of accusations that this node collected; returns them for gossip.
     static func acceptDue(
         in table: inout MemberTable, patience: Patience, context: NodeContext,
         emit: (GossipEffect) -> Void
@@ -203,8 +204,8 @@ enum SuspicionRules {
 
     /// Accusations against some recently dead members, for a probe with no rumours to carry.
     ///
-    /// They inform a node that missed a death. Fingerprints omit deaths, and its own probes can
-    /// take two rounds (SWIM §4.3): half an hour with 1,000 nodes. Source:
+    /// They inform a node that missed a death. Member-list fingerprints omit deaths, and that
+    /// node's own probes can take two rounds (SWIM §4.3): half an hour with 1,000 nodes. Source:
     /// `Docs/Internals/Decisions/0036`.
     static func drawReminders(table: MemberTable, context: inout NodeContext) -> [Rumour] {
         let now = context.now
@@ -219,7 +220,7 @@ enum SuspicionRules {
 
     // MARK: Helpers
 
-    /// When to accept a quorum that this node collected, after allowing time for its own probe.
+    /// When to accept the quorum of accusations against `member`; allows time for a local probe.
     private static func acceptance(of member: Member, patience: Patience, context: NodeContext)
         -> Instant?
     {
