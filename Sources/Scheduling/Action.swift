@@ -29,7 +29,7 @@ package enum Action: TargetAction {
 
     // Actions for other scheduling components.
     case scheduler(Scheduler.Event)
-    /// Delay claiming an array's new chunks if its data is elsewhere, less the time `waited`.
+    /// Delay claims of an array's new chunks if this node lacks the data; `waited` is deducted.
     indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler

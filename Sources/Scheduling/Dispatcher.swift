@@ -70,7 +70,7 @@ package struct Dispatcher: Sendable {
     /// This node's position among the nodes that compete for tasks.
     package var ring: CandidateRing { scheduler.stealer.ring }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer, unless it is obsolete.
     package mutating func expired(_ timer: SchedulingTimer, _ table: TaskTable, at now: Instant)
         -> [Action]
     {
@@ -137,7 +137,7 @@ package struct Dispatcher: Sendable {
         _ context: ScheduleContext, using random: inout SeededGenerator
     ) -> Bool {
         let verdict = schedules.verdict(of: record, table, context)
-        // If a run is newly blocked, as by lost clock agreement, let its schedule set an alarm.
+        // If a run is newly blocked (clocks disagree, say), let its schedule set an alarm.
         if verdict.obstacle != nil, schedules.obstacle(to: record) == nil {
             schedules.changed(record.id, table)
         }
@@ -177,7 +177,7 @@ package struct Dispatcher: Sendable {
         for task in tasks { scheduler.handle(.yielded(task, until: end), at: now) }
     }
 
-    /// Renews the delays of the tasks that a node with their data will probably take in time.
+    /// Keeps delaying each task that a node holding its data will probably claim soon enough.
     package mutating func reviewDataWaits(
         _ table: TaskTable, _ membership: Membership, _ content: ContentService, wall: WallTime,
         at now: Instant

@@ -1,6 +1,6 @@
 import Glibc
 
-/// Tells apart the machines that may see one data directory.
+/// Identifies a machine, to distinguish hosts that share a data directory.
 package struct HostIdentity: Equatable, Sendable {
     /// The file in a data directory that names the machine that has last opened it.
     package static let fileName = "node.host"
@@ -10,7 +10,7 @@ package struct HostIdentity: Equatable, Sendable {
     /// The `/etc/machine-id`, or empty; machines cloned from one image may share it.
     private let machine: String
 
-    /// Makes an identity by hand.
+    /// Makes an identity from a host name and a machine ID.
     package init(name: String, machine: String) { (self.name, self.machine) = (name, machine) }
 
     /// This machine.

@@ -9,7 +9,7 @@ package import NIOCore
 package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// The bytes to forward to the partner connection.
     package typealias InboundIn = ByteBuffer
-    /// What later handlers write is dropped unread.
+    /// The type of later handlers' writes, which are discarded.
     package typealias OutboundIn = NIOAny
     /// The bytes that the partner connection has read.
     package typealias OutboundOut = ByteBuffer

@@ -27,7 +27,7 @@ package struct CandidateRing: Hashable, Sendable {
         return place < count ? place : place - count
     }
 
-    /// A task's first candidate; `nil` when it is `node` itself.
+    /// The node that ranks first for claiming a task; `nil` if that is `node` itself.
     ///
     /// `peers` are the other members, sorted by ID.
     static func first(for task: TaskID, among peers: [NodeID], and node: NodeID) -> NodeID? {
@@ -39,7 +39,7 @@ package struct CandidateRing: Hashable, Sendable {
         return peers[index - 1]
     }
 
-    /// A task's rotation of a ring with `count` members.
+    /// The offset by which a ring of `count` nodes is rotated for a task.
     package static func turn(for task: TaskID, _ count: Int) -> Int {
         var generator = SeededGenerator(seed: task.value.high ^ task.value.low)
         return Int(generator.next() % UInt64(count))

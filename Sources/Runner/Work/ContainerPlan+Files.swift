@@ -2,7 +2,7 @@ import Model
 
 /// How a task's files change its command and working directory.
 extension ContainerPlan {
-    /// The spec to run with `/work`; `nil` when the task runs without that folder.
+    /// The spec adapted to run in `/work`; `nil` if the task has no such folder.
     ///
     /// Call it on the plan that has no `/work` yet, with the spec as it was submitted.
     func specWithFiles(of wanted: TaskSpec) -> TaskSpec? {

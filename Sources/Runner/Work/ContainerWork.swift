@@ -1,7 +1,6 @@
 import Model
 
-/// A container's files: `/work` and a chunk's members are put in place before it runs, and its outputs
-/// are stored afterwards.
+/// Prepares a container's `/work` and array members before it runs, and stores its outputs after.
 struct ContainerWork {
     /// The `/work` folders kept from removed containers.
     let kept: KeptWork
@@ -72,7 +71,7 @@ struct ContainerWork {
         }
     }
 
-    /// Stores an ended container's files, and reads its members' results; blocks.
+    /// Stores an ended container's files, and reads the results of its array members; blocks.
     func store(_ files: TaskFiles?, _ paths: ContainerPaths, limits: LimitEvents) -> AttemptOutputs
     {
         let results = ChunkResults(paths: paths)
@@ -125,14 +124,14 @@ struct ContainerWork {
         staged.cache = try inputs.perform("prepare the task's cache", paths) {
             try caches.acquire(for: plan, paths)
         }
-        // Only chunk 0 keeps the input notice: all chunks' are the same, and it costs memory.
+        // Only chunk 0 keeps its notice about inputs: the others' are equal and cost memory.
         if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
         // Links among the inputs decide where the mounts below /work end up.
         let plan = try plan.mountingWork(paths.work, for: plan.spec, staged: staged)
         try bundles.checkProgram(plan)
         try paths.work.finish(plan)
         if !plan.spec.localPaths.isEmpty {
-            // The mark has the path of the submitter's home, if the task has that.
+            // Record in the marker file the path of the submitter's home, if the task uses it.
             try Files.write(text: plan.home.folder.map(Files.path) ?? "", to: paths.hereMark)
         }
         if plan.spec.deletesLocally { try Files.write([], to: paths.deleteMark) }
@@ -171,7 +170,7 @@ struct ContainerWork {
         let staged = try inputs.perform("prepare the chunk's members", paths) {
             try chunks.stage(chunk, plan, paths)
         }
-        // Check the program only if it runs without `magpie-chunk`, which would report it missing.
+        // Under `magpie-chunk`, skip the check for a missing program: that helper reports it.
         guard plan.hasEntryAsProgram, staged.ownFiles.count == plan.ownFiles.count else {
             return staged
         }

@@ -2,7 +2,7 @@ import FileTrees
 import Glibc
 import Model
 
-/// Finds what a task has changed in its data sets, and which files of earlier tasks they hide.
+/// Finds a task's changes to its data sets, and parent tasks' files that the data sets hide.
 enum DataChanges {
     /// How many entries of a set's upper layer are looked at.
     private static let searchedCountMax = 10_000
@@ -16,7 +16,7 @@ enum DataChanges {
     /// Whether a container's upper layer is that of a data set.
     static func isDataSet(_ layer: String) -> Bool { Files.exists("\(layer)/\(lowerFile)") }
 
-    /// The files that an ended container has created, changed or deleted in such layers; blocks.
+    /// The files that an ended container created, changed or deleted in data sets' layers; blocks.
     static func files(in layers: [String]) -> PathTally {
         var files = PathTally()
         for layer in layers {
@@ -41,14 +41,14 @@ enum DataChanges {
         return files
     }
 
-    /// A notice of the data sets that lie over earlier tasks' files, which are in the folder `top`.
+    /// A warning about data sets whose mounts hide parent tasks' files in the folder `top`.
     static func notice(hiding top: String, by spec: TaskSpec) -> String? {
         guard let files = spec.files, !files.imports.isEmpty else { return nil }
         let work = Files.components(TaskFiles.directory)
         let clauses = spec.data.compactMap { mount -> String? in
             guard case let whole = Files.components(mount.path), whole.starts(with: work),
                 case let way = Array(whole.dropFirst(work.count)),
-                // A parent may have left a link on the way.
+                // A parent task may have made a component of the path a symlink.
                 way.indices.allSatisfy({
                     Files.status(top + Files.path(way[...$0]))?.isDirectory == true
                 }), !Files.names(in: top + Files.path(way)).isEmpty

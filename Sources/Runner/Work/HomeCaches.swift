@@ -5,10 +5,10 @@ import Model
 import OperatingSystem
 import Synchronization
 
-/// The `~/.cache` folders that last on this node: one for each submitter, project path and user ID.
+/// This node's persistent `~/.cache` folders: one per submitter, project path and user ID.
 ///
-/// A cache lies in `home-caches/KEY.GENERATION`. A link in a container's layer marks it as used, so
-/// a restarted daemon knows that too.
+/// A cache is stored in `home-caches/KEY.GENERATION`. A symlink in a container's layer marks it as
+/// in use, even across a daemon restart.
 final class HomeCaches: Sendable {
     private struct Size {
         var bytes: UInt64
@@ -58,7 +58,7 @@ final class HomeCaches: Sendable {
             let newest = max(generation, generations[key] ?? 0)
             let top = Files.realPath(directory) + "/\(key).\(newest)"
             try Files.makeDirectory(top)
-            // The outer folder's time is that of the last use, which the task cannot change.
+            // Record the last use as the outer folder's mtime, which the task cannot change.
             utimes(top, nil)
             if mkdir("\(top)/files", 0o700) == 0 {
                 _ = chown("\(top)/files", user.user, user.group)
@@ -115,7 +115,7 @@ final class HomeCaches: Sendable {
 
     private func size(of name: String, isUsed: Bool, at now: WallTime) -> UInt64 {
         let known = sizes.withLock { $0[name] }
-        // A task may write until it ends, so a use lasts until then.
+        // Refresh the last-use time while a task runs, since it may write until it ends.
         if isUsed { utimes("\(directory)/\(name)", nil) }
         if let known,
             lastUse(of: name) + Self.measureInterval < known.measured
@@ -132,7 +132,7 @@ final class HomeCaches: Sendable {
         Files.written("\(directory)/\(name)") ?? WallTime(milliseconds: 0)
     }
 
-    /// The names of the caches that no container has, the least recently used first.
+    /// The names of the caches that no container uses, the least recently used first.
     private var unused: [String] {
         guard case let names = Files.names(in: directory), !names.isEmpty else { return [] }
         let layers = "\(dataDirectory)/layers"

@@ -10,19 +10,21 @@ struct ImportUnpacker {
     /// A notice of the files that ignore rules kept out of a parent's checkpoint.
     private var ignored: String?
 
-    /// The parents' unchanged uploads, unpacked last and only where no result has the path.
+    /// Uploads that parent tasks left unchanged; unpacked last, and never over a result file.
     private var unchanged: [(tree: BlobDigest, files: Set<TreePath>)] = []
     /// All paths in `unchanged`; the chunks of an array mostly have the same ones.
     private var deferred: Set<TreePath> = []
-    /// The journals and indexes that a parent deleted when it changed their main file.
+    /// Companion files (journals, indexes) that a parent task deleted on changing their main file.
     private var outdated: Set<TreePath> = []
-    /// The `outdated` paths that another parent or the task's own upload has.
+    /// Stale journals and indexes omitted from another parent's files or the task's own upload.
     private var leftOut: Set<TreePath> = []
-    /// Uploads deleted by a parent with `--delete`: this task's `own`, and all that stay `missing`.
+    /// Uploaded paths that a parent task with `--delete` deleted.
+    ///
+    /// `own` are those in this task's upload; `missing` are all that stay absent from its folder.
     private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
-    /// What later steps wrote or deleted, by each task that they started from.
+    /// For each ancestor task, the paths that its descendants wrote or deleted.
     private var superseded: [TaskID: Set<TreePath>] = [:]
-    /// What the parent that is being added wrote or deleted, if it has ancestors.
+    /// The paths that the current parent task wrote or deleted; `nil` unless it has ancestors.
     private var changed: Set<TreePath>?
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
@@ -103,7 +105,7 @@ struct ImportUnpacker {
         }
         let remade = try remadeFiles(in: imported.parts)
         var omitted = Set(folders).union(superseded[imported.parent] ?? [])
-        // A project's .git never comes home, so the next step does not get it either.
+        // A project's .git is never downloaded, so dependent tasks do not get it either.
         if imported.ancestors != nil, path.isRoot { omitted.insert(try TreePath(".git")) }
         for part in imported.parts {
             let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
@@ -123,7 +125,7 @@ struct ImportUnpacker {
         overwritten = overwritten ?? imported.overwritten
     }
 
-    /// Hides the ancestors' versions of what a step has written, or has deleted with `--delete`.
+    /// Hides older tasks' versions of the paths that a parent wrote, or deleted with `--delete`.
     private mutating func supersedeAncestors(of imported: ImportedFiles) throws {
         guard var paths = changed.take() else { return }
         let wanted = try TreePath(imported.path)
@@ -182,7 +184,7 @@ struct ImportUnpacker {
         return clauses.compactMap { $0 }.joined(separator: "; ")
     }
 
-    /// Names the uploaded files that parents' files have replaced.
+    /// A clause for the user's notice, listing the uploads that parent tasks' files replaced.
     static func clause(displaced: PathTally) -> String? {
         displaced.text.map { "parents' files replaced the uploaded \($0)" }
     }
@@ -236,7 +238,7 @@ struct ImportUnpacker {
 }
 
 extension WorkFolder {
-    /// Holds `inputNotice`.
+    /// The path of the file that stores `inputNotice`.
     var inputNoticeFile: String { "\(directory)/notice" }
 
     /// What the user must know about how parents' outputs and a checkpoint were unpacked.

@@ -32,7 +32,9 @@ package final class KeptWork: Sendable {
     /// Blocks until all queued scans and deletions are done.
     func waitUntilIdle() { for queue in [surveys, deletions] { queue.waitUntilEmpty() } }
 
-    /// Saves `/work` from its layer's removal, if needed; after a reboot `mayHaveRun` is a guess.
+    /// Keeps `/work`, if needed, before its layer is removed.
+    ///
+    /// After a reboot, `mayHaveRun` is only a guess.
     func release(_ paths: ContainerPaths, mayHaveRun: Bool) {
         let (id, work) = (paths.id, paths.work)
         if mayHaveRun, Files.exists(work.root), work.result.map({ $0.files != nil }) ?? true {
@@ -41,7 +43,7 @@ package final class KeptWork: Sendable {
         if folders.isKept(id) { surveys.add { [self] in report(id) } }
     }
 
-    /// Keeps a folder whose files could not be stored; reports it before the failure is reported.
+    /// Keeps and reports a folder whose files could not be stored, before the failure is reported.
     func keepUnstored(_ id: ContainerID) {
         folders.keep(id)
         report(id)

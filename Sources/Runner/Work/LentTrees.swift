@@ -7,7 +7,7 @@ package final class LentTrees: Sendable {
     /// The LRU cache's limits on trees and on their total entries.
     private static let countMax = 64
     private static let entryCountMax = 2 * TreeLimits.entryCountMax
-    /// The most missing paths that a tree lists.
+    /// The most paths that a served tree lists as left out of the download.
     private static let missingCountMax = 1_000
 
     private let folders: WorkFolders

@@ -80,9 +80,9 @@ struct MarkFinder {
         }
     }
 
-    /// Marks untouched outputs as unchanged uploads, or else as carried over from parents.
+    /// Marks untouched outputs as unchanged uploads, or else as inherited from parent tasks.
     ///
-    /// An uploaded companion file, such as a journal, that a parent displaced counts as deleted.
+    /// An uploaded companion file, such as a journal, counts as deleted if a parent displaced it.
     private func sort(
         _ same: [TreePath: TreeEntry], of kept: [TreePath: TreeEntry], into marks: inout OutputMarks
     ) throws {
@@ -105,7 +105,7 @@ struct MarkFinder {
         }
     }
 
-    /// Marks a database and its journals as all written if any got new data, else as unwritten.
+    /// Marks a database and its journals alike: as written if any got new data, else as unwritten.
     private static func markDatabases(
         among kept: [TreePath: TreeEntry], in marks: inout OutputMarks
     ) {

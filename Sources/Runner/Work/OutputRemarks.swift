@@ -62,7 +62,7 @@ struct OutputRemarks {
             }
     }
 
-    /// The files that the task wrote and that are discarded: in its root and its sent folders.
+    /// The discarded files that the task wrote to its root file system or installed folders.
     private func strayFiles(isHere: Bool) -> PathTally {
         var files = PathTally()
         if isHere {
@@ -84,18 +84,18 @@ struct OutputRemarks {
         Files.names(in: paths.softwareLayers).sorted().map { "\(paths.softwareLayers)/\($0)" }
     }
 
-    /// The path of the submitter's home, if the task has that.
+    /// The path of the submitter's home; `nil` unless the task uses that path as its own home.
     private var home: String? { Files.text(paths.hereMark).flatMap { $0.isEmpty ? nil : $0 } }
 
-    /// The discarded files in a project's home: in its dot folders, but for the cache, and elsewhere.
+    /// The discarded files in the task's home; `settings` are those in dot folders but `.cache`.
     private func homeFiles() -> (plain: PathTally, settings: PathTally) {
         var (plain, settings) = (PathTally(), PathTally())
         guard let home else { return (plain, settings) }
-        // With named paths the home lies in `/work`, and its plain files are among the outputs.
+        // With `homePaths`, the home is in `/work`, and files outside dot folders are outputs.
         let named = paths.work.homePaths?.map { "\($0)".dropFirst(TaskFiles.homeFolder.count + 1) }
         let base = named == nil ? "\(paths.layer)/upper" : paths.work.root
         let way = Files.components(named == nil ? home : TaskFiles.homeFolder)
-        // The task may have put a link on the way.
+        // The task may have made a component of the path a symlink.
         guard
             way.indices.allSatisfy({
                 Files.status(base + Files.path(way[...$0]))?.isDirectory == true

@@ -1,7 +1,7 @@
 import FileTrees
 import Model
 
-/// Finds uploads that parents with `--delete` deleted, to hide them as a local run would.
+/// Finds the uploads deleted by parent tasks with `--delete`, to hide them as a local run would.
 struct ParentDeletions {
     private struct Parent {
         let deleted: Set<TreePath>

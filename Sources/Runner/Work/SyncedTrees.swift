@@ -5,7 +5,7 @@ import Synchronization
 
 /// Syncs unpacked trees in the background and marks them, so that they can be trusted after a reboot.
 final class SyncedTrees: Sendable {
-    /// A smaller tree is quicker to unpack again than it is worth to sync the disk.
+    /// The smallest tree worth an fsync; smaller ones are cheaper to unpack again after a reboot.
     static let sizeBytesMin: UInt64 = 64 << 20
     private static let mark = "synced"
 
@@ -13,7 +13,7 @@ final class SyncedTrees: Sendable {
     /// The folders that wait for a sync, and those of the sync that is under way.
     private let folders = Mutex<(waiting: Set<String>, syncing: Set<String>)>(([], []))
 
-    /// Moves the marked trees of an earlier boot to this one's directory.
+    /// Moves the trees that were synced to disk in an earlier boot to the current boot's directory.
     static func move(from earlier: String, to directory: String) {
         for key in Files.names(in: earlier) where Files.exists("\(earlier)/\(key)/\(mark)") {
             try? Files.makeDirectory(directory)
@@ -29,7 +29,7 @@ final class SyncedTrees: Sendable {
         queue.async { [self] in sync() }
     }
 
-    /// Unmarks a tree durably; call it before any of its files is deleted.
+    /// Durably removes a tree's synced marker; call it before deleting any of the tree's files.
     func remove(_ path: String) {
         folders.withLock {
             $0.waiting.remove(path)

@@ -12,13 +12,13 @@ import Model
 final class UnpackedTrees: DiskCache, @unchecked Sendable {
     /// One unpacked tree's metadata.
     struct Record: Codable {
-        /// The key of the base tree, if this tree holds only a delta.
+        /// The key of the base tree, if this tree stores only its differences from that base.
         var base: String?
         /// The disk space of the tree's own folder.
         var sizeBytes: UInt64 = 0
         /// Who owns the files, as `UID:GID`.
         var owner: String
-        /// `TreeSample.weights`; empty if the tree cannot be the base of a delta.
+        /// A sample of the tree's files, to find similar trees; empty if it can't be a base layer.
         var sample: [UInt64: UInt64] = [:]
         /// Set for a data set, which does not count against the default budget.
         var isDataSet: Bool?
@@ -30,10 +30,10 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     static let depthMax = 8
     /// A tree that no task has used for this long is removed.
     private static let idleTimeMax: TimeInterval = 7 * 86_400
-    /// The smallest delta that may be a base for another; this keeps layer stacks shallow.
+    /// The smallest diff layer that another may be stacked on; this keeps layer stacks shallow.
     private static let lastingLayerSizeBytesMin: UInt64 = 8 << 20
 
-    /// The other cache on this disk, which goes first when room is needed.
+    /// The submitters' `~/.cache` folders; unused ones are removed before trees to free space.
     let homeCaches: HomeCaches
     private let dataDirectory: String
     private let directory: String
@@ -140,7 +140,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// The best bases for a new tree's delta, in order; none is evicted while `user` exists.
+    /// The best base layers for a new tree, in order; none is evicted while `user` exists.
     func bases(for new: Record, user: WorkFolder) throws(RunnerError) -> [(
         key: String, folder: String
     )] {
@@ -161,7 +161,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         return keys.map { ($0, "\(directory)/\($0)") }
     }
 
-    /// Whether a delta may take enough disk space to become the base of another.
+    /// Whether a diff layer may be large enough to serve as the base of another layer.
     static func canBeBase(_ delta: TreeProgress) -> Bool {
         delta.sizeBytes + delta.entryCount * 4_096 >= lastingLayerSizeBytesMin
     }
@@ -196,7 +196,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// Lets a large tree, or a layer over one, outlive a reboot.
+    /// Queues an fsync of a large tree, or of a layer over one, so that it survives a reboot.
     private func syncSoon(_ key: String) {
         let keys = stack(of: key) ?? []
         let sizeBytes = keys.reduce(0) { $0 + (trees[$1]?.record.sizeBytes ?? 0) }
@@ -263,7 +263,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// Whether to evict trees, which starts well before a task would be stopped.
+    /// Whether free space is low enough to evict trees; true well before a task would be stopped.
     private var isDiskShort: Bool { DiskSpace(of: dataDirectory)?.isShort(margin: 2) == true }
 
     private func evictOne(

@@ -11,13 +11,13 @@ struct WorkFolder: Sendable {
     /// The container that may have the folder mounted.
     var container: ContainerPaths?
 
-    /// What is mounted at `/work`, or the upper folder of the overlay there if it has `inputLayers`.
+    /// The folder mounted at `/work`; with `inputLayers`, the upper folder of that overlay.
     var root: String { "\(directory)/root" }
     /// The overlayfs work directory, where inputs are copied up.
     var overlayWork: String { "\(directory)/overlay" }
     /// The file that lists `inputLayers`, each followed by a NUL byte.
     private var layersFile: String { "\(directory)/layers" }
-    /// Has an empty file for each of the `UnpackedTrees` that the task uses.
+    /// The folder with an empty marker file for each unpacked tree that the task uses.
     private var usesFolder: String { "\(directory)/trees" }
     /// The file that records the inputs' state right after unpacking.
     var baseline: String { "\(directory)/baseline" }
@@ -32,7 +32,7 @@ struct WorkFolder: Sendable {
     /// Whether the folder was prepared completely, and is still there.
     var isReady: Bool { Files.exists(mountsFile) && Files.exists(root) }
 
-    /// The unpacked trees below `root`, the top one first; none if the inputs were copied into it.
+    /// The overlay's lower layers, topmost first; empty if the inputs were copied into `root`.
     var inputLayers: [String] {
         (Files.read(layersFile) ?? []).split(separator: 0).map {
             String(decoding: $0, as: UTF8.self)
@@ -111,7 +111,7 @@ struct WorkFolder: Sendable {
         }
         for depth in names.indices {
             let inside = Files.path(names[...depth])
-            // An overlay shows the upper folder's mode and time, so those of an input are copied.
+            // Copy the input folder's mode and time, since an overlay shows the upper folder's.
             let input = plan.work?.source.flatMap { Files.status($0 + inside) }
             guard input?.isDirectory != false, Files.status(root + inside)?.isDirectory != false
             else { return nil }
@@ -134,7 +134,8 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// The paths in the task's home that are part of the run; `nil` if its home is not in this folder.
+    /// The paths in the task's home that the user included in the run, as with `--home-path`; `nil`
+    /// if the home is outside this folder.
     var homePaths: [TreePath]? {
         Files.read(homePathsFile)?.split(separator: 0).compactMap { TreePath(valid: Array($0)) }
     }
@@ -193,7 +194,7 @@ struct WorkFolder: Sendable {
         return try view(select)
     }
 
-    /// Gives `body` a path that shows the files as the task sees them, and the selection of its changes.
+    /// Calls `body` with a path to the files as the task sees them, and a selection of its changes.
     func view<Value>(_ body: (String, PackSelection) throws -> Value) throws -> Value {
         try withChanges { changes in
             guard case .overlaid = changes else { return try body(root, changes) }
@@ -267,7 +268,8 @@ struct WorkFolder: Sendable {
             if let homePaths, Self.homeFolder.contains(path),
                 !homePaths.contains(where: { $0.contains(path) || $0 == path.database })
             {
-                // Settings and caches are dropped. Other files are kept for `cp`, though they were not named.
+                // In the rest of the home, skip dot files (settings, caches), but keep other files
+                // for `client cp`.
                 if status.kind == .folder, homePaths.contains(where: path.contains) {
                     return .descend
                 }

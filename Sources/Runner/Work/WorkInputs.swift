@@ -4,7 +4,7 @@ import Synchronization
 
 /// Unpacks the inputs of tasks, and attributes failures to the task or the node.
 final class WorkInputs: Sendable {
-    /// Why a folder was not filled.
+    /// Why a task's inputs could not be unpacked into its folder.
     enum Failure: Error, Hashable {
         /// The task cannot run: no node would do better, or this one has refused it too often.
         case task(String)
@@ -14,7 +14,7 @@ final class WorkInputs: Sendable {
         case node(String)
     }
 
-    /// How many refusals by this node fail a task; they take about two minutes.
+    /// How often this node may refuse a task before the task fails; that takes about two minutes.
     ///
     /// Refusals do not count as attempts, so a task that fits nowhere would be tried for ever.
     static let refusalsMax = 8

@@ -5,17 +5,17 @@ struct WorkNames: Sendable {
     /// Each mount point, and the folder in `/work` that it shows; an earlier one wins.
     private var mounts: [(point: String, folder: String)]
 
-    /// Has only `/work` itself, which is mounted at `top`.
+    /// Makes a mapping with a single mount: all of `/work` at `top`.
     init(top: String) { mounts = [(top, "")] }
 
-    /// Reads what `fields` has given.
+    /// Decodes a list of alternating mount points and folders.
     init(fields: [String]) {
         mounts = stride(from: 0, to: fields.count - 1, by: 2).map { (fields[$0], fields[$0 + 1]) }
     }
 
     var fields: [String] { mounts.flatMap { [$0.point, $0.folder] } }
 
-    /// The mount points of all of `/work`.
+    /// The mount points that show the whole `/work` folder.
     var tops: [String] { mounts.filter(\.folder.isEmpty).map(\.point) }
 
     mutating func add(_ point: String, for folder: String) { mounts.append((point, folder)) }

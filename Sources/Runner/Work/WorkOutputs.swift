@@ -31,7 +31,7 @@ package struct SnapshotFailure: Error, Hashable, Sendable {
 final class WorkOutputs: Sendable {
     /// How many snapshots are taken at once; more are refused.
     static let snapshotsMax = 32
-    /// How many caches a folder has for the paths that clients follow.
+    /// The most caches per task folder for repeated snapshots; a path's hash selects its cache.
     private static let roundCachesMax = 16
 
     let lent: LentTrees

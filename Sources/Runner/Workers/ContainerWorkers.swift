@@ -2,7 +2,7 @@ import Foundation
 import Model
 import Synchronization
 
-/// Sends containers their stop signal, and watches the workers of those that have checkpoints.
+/// Sends containers their stop signal, and watches the worker processes of checkpointing tasks.
 final class ContainerWorkers: Sendable {
     /// How long later commands wait for the stop signal to be sent; reading `/proc` may hang.
     private static let signalDelayMax = DispatchTimeInterval.seconds(1)

@@ -28,7 +28,7 @@ struct WorkerRecord: Codable, Equatable {
     /// The earliest time at which a launcher may have existed.
     private var since: Int64
     private var losses: [Loss] = []
-    /// Whether workers were signaled and the program's exit code will not show how they ended.
+    /// Whether the program's exit code will not show how the workers ended after the stop signal.
     var isExitCodeBlind = false
     private var success: Int64?
 
@@ -73,7 +73,7 @@ struct WorkerRecord: Codable, Equatable {
         workers = living
     }
 
-    /// Records that the program continued past its launchers; `others` are the new ones, if any.
+    /// Records that the program outlived its launchers (such as mpirun); `others` are any new ones.
     mutating func replaceLaunchers(with others: Set<pid_t>) {
         for index in losses.indices { losses[index].isAccepted = true }
         launchers = others
@@ -86,12 +86,12 @@ struct WorkerRecord: Codable, Equatable {
 
     // MARK: Queries
 
-    /// Whether all workers exited with 0 at or after the folder's last change at `time`.
+    /// Whether all workers exited with 0 at or after `time`, the checkpoint folder's last change.
     func vouches(forChangeAt time: WallTime) -> Bool {
         success.map { time.milliseconds <= $0 } ?? false
     }
 
-    /// When a worker may first have died, ignoring losses that ended before the change at `time`.
+    /// When a worker may first have died, ignoring deaths that precede the save at `time`.
     func firstLoss(affecting time: WallTime, includingAccepted: Bool = true) -> WallTime? {
         losses.first { time.milliseconds < $0.end && (includingAccepted || !$0.isAccepted) }
             .map { WallTime(milliseconds: $0.start) }

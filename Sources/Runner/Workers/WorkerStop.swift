@@ -17,7 +17,7 @@ struct WorkerStop {
     private let processes: ContainerProcesses
     private let signal: Int32
     private let watch: WorkerWatch?
-    /// The processes that got the signal since exits were last released.
+    /// The signaled processes whose exits are still to be revealed to their parents.
     private var holds: [pid_t: HeldExit] = [:]
     private var launchers: Set<pid_t> = []
     private var hasFailed = false

@@ -7,7 +7,7 @@ import Synchronization
 final class WorkerWatch: @unchecked Sendable {
     private struct State {
         var record: WorkerRecord?
-        /// When the record's workers were last seen alive, and when new ones were last looked for.
+        /// When the known worker processes were last seen alive.
         var lastLook: WallTime
         var lastSearch: WallTime
         var lookCount = 0

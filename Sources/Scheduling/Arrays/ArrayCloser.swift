@@ -1,15 +1,15 @@
 import Model
 
-/// Merges an array's results into its summary, closes its chunks on a stop, and closes the array.
+/// Folds chunks' results into an array's summary, closes stopped chunks, and closes the array.
 ///
-/// Any node may do each of these, any number of times. The first node in the array's ring does them
-/// at once, and each other one only after the array has made no progress for a while.
+/// Any node may do each of these, any number of times. The first node in the array's
+/// `CandidateRing` acts at once, and the others only after a while without progress.
 struct ArrayCloser: Sendable {
     /// The most chunks that one step closes, which fill four lock requests.
     static let batchMax = 256
     /// The minimum time between merges of results into the summary.
     private static let foldInterval: Duration = .milliseconds(250)
-    /// How much longer each node waits than the one before it in the ring.
+    /// How much longer each node waits to act than its predecessor in the array's `CandidateRing`.
     private static let backupDelay: Duration = .seconds(2)
     /// How long closing an array waits for missing results after the last progress.
     private static let resultsWait: Duration = .seconds(30)
@@ -52,7 +52,7 @@ struct ArrayCloser: Sendable {
         unfoldedSince = step.folds ? nil : since
     }
 
-    /// Closes the next open chunks below `gateEnd`, except those that a node will close itself.
+    /// Closes a stopped array's next chunks below `gateEnd`, unless their holders will close them.
     ///
     /// The lock ignores the close of a claimed chunk, so passes repeat until all are closed.
     mutating func stopChunks(
@@ -99,7 +99,7 @@ struct ArrayCloser: Sendable {
         return false
     }
 
-    /// Whether the wait for the cause of the array's stop is over; it may never arrive.
+    /// Whether this node has waited long enough to learn why the array stopped; it may never learn.
     func hasWaitedForCause(_ context: ArrayContext, into step: inout ArrayStep) -> Bool {
         if progressed + Self.resultsWait <= context.now { return true }
         // Poll: the array gets no event when a parent is collected.

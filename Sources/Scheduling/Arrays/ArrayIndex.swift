@@ -10,7 +10,7 @@ struct ArrayIndex: Sendable {
     private(set) var rows: [TaskID: ChunkID] = [:]
     /// The rows of complete and stopped chunks, which await collection.
     private var spentRows: Set<TaskID> = []
-    /// The IDs of open arrays; the next two sets have those that run, and that offer chunks here.
+    /// The IDs of the arrays that are not closed yet.
     private(set) var open: Set<TaskID> = []
     private(set) var running: Set<TaskID> = []
     private(set) var offering: Set<TaskID> = []

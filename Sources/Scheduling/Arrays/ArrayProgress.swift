@@ -27,7 +27,7 @@ package struct ArrayProgress: Sendable {
     private(set) var readable = NumberSet()
     /// The finished chunks whose result is not on this node.
     package private(set) var unreadable = NumberSet()
-    /// The unclosed chunks that have a row, by state.
+    /// The unclosed chunks that have a row and are queued again.
     private(set) var requeued = NumberSet()
     private var claimed = NumberSet()
     private var running = NumberSet()
@@ -38,7 +38,7 @@ package struct ArrayProgress: Sendable {
     private(set) var lostMemberCount = 0
     /// The failed chunks whose member was canceled individually.
     private(set) var canceled = NumberSet()
-    /// The final list of member cancels, from the array's close.
+    /// The array members that count as individually canceled, as listed in the array's close.
     private var finalCancels: FinalCancels?
     /// A lower bound on the number of failed or lost members.
     private(set) var certainFailureCount = 0
@@ -58,12 +58,13 @@ package struct ArrayProgress: Sendable {
         guard end == .failed, let start = finalCancels?.start, chunks.upperBound > start else {
             return count(chunks, as: end)
         }
-        // Failed chunks from `start` on count as stopped; `settle` has counted the real cancels.
+        // The array never reached chunks from `start` on, so count them as stopped, not failed.
+        // `settle` has already counted those that were really canceled.
         let isNew = count(max(chunks.lowerBound, start)..<chunks.upperBound, as: .stopped)
         return count(min(chunks.lowerBound, start)..<start, as: end) || isNew
     }
 
-    /// Applies the member cancels listed in the array's close, and undoes those that came too late.
+    /// Marks the array members that the array's close lists as canceled, and undoes late cancels.
     mutating func settle(_ cancels: FinalCancels) {
         guard finalCancels == nil else { return }
         for number in failed.ranges.joined() where cancels.excludes(number) {
@@ -157,7 +158,7 @@ package struct ArrayProgress: Sendable {
     /// Whether a chunk was closed because the array was stopped.
     var hasStoppedChunks: Bool { closed.count > finished.count }
 
-    /// The member cancels to list in the array's close, if only chunks below `end` could start.
+    /// The canceled members to list in the array's close, if only chunks below `end` could start.
     func cancels(from end: Int) -> FinalCancels {
         // Chunks beyond `end` can have run only if the results of earlier ones were lost.
         let lastRun = finished.parts(of: end..<spec.chunkCount).joined().last {

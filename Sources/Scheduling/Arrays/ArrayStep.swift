@@ -5,7 +5,7 @@ import Table
 /// What an array needs to know about its node for one step.
 struct ArrayContext {
     let now: Instant
-    /// How many nodes come before this one in the array's ring.
+    /// How many nodes precede this one in the array's `CandidateRing`.
     let place: Int
     /// This node's stealing rank for the array, from 0; it grows with the logarithm of `place`.
     let rank: Int
@@ -28,7 +28,7 @@ struct ArrayStep {
     /// The chunks to withdraw from the stealer.
     var withdrawn: [Int] = []
     var offered: [ChunkWindow.Offer] = []
-    /// See `ChunkWindow.backlogTime`.
+    /// How long the array has had chunks on offer, net; it shortens the delay for missing data.
     var backlogTime = Duration.zero
     /// Chunks with a row that were held back and may now run.
     var admitted: [Int] = []
@@ -42,7 +42,7 @@ struct ArrayStep {
     var folds = false
     /// The outcome with which to close the array in the lock.
     var outcome: TaskOutcome?
-    /// Whether the array needs another step once `mayBegin` is true.
+    /// Whether the array needs another step once the table and the lock have room for new chunks.
     var waitsToBegin = false
     var waitsToClose = false
     /// Whether the array's state, as clients see it, may have changed.

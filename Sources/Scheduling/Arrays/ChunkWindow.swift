@@ -9,17 +9,17 @@ struct ChunkWindow: Sendable {
         let waited: Duration
     }
 
-    /// The chunks below `end` could be claimed at `time`.
+    /// A record that the chunks numbered below `end` were claimable at `time`.
     private struct Mark: Sendable {
         var end: Int
         var time: Instant
     }
 
-    /// How often `gateEnd` is sampled; longer than most steal delays.
+    /// How often the range of claimable chunks is sampled; longer than most steal delays.
     private static let markInterval: Duration = .seconds(1)
     /// If this many chunks still wait for their rows, the table lags, so chunks are offered slowly.
     private static let deferredCountHigh = 128
-    /// Above `deferredCountHigh`, offers pause once per this many deferred chunks.
+    /// While the table lags behind the lock, offers pause once per this many deferred chunks.
     private static let pauseEvery = 64
     private static let backlogTimeMax: Duration = .seconds(10)
     private static let pause: Duration = .milliseconds(250)
@@ -99,7 +99,7 @@ struct ChunkWindow: Sendable {
         return offers
     }
 
-    /// When `refill` has something to do without another event.
+    /// When `refill` is next due: the end of the retry wait or of a pause in offers.
     var nextDeadline: Instant? {
         var next = retry.due
         next.bringForward(to: pausedUntil)

@@ -122,7 +122,7 @@ package struct TaskArrays: Sendable {
         return outcome
     }
 
-    /// Asks the lock to cancel a member, if it is queued and its array is not stopped.
+    /// Asks the lock to cancel an array member, if it is queued and its array is not stopped.
     package mutating func cancel(member id: ChunkID, _ table: TaskTable, _ lock: LockNode)
         throws(Refusal)
         -> [Action]
@@ -189,7 +189,7 @@ package struct TaskArrays: Sendable {
         }
     }
 
-    /// Steps the next ready array; `nil` when there is none.
+    /// Advances the next queued array by one step; `nil` if none is queued.
     package mutating func step(
         _ table: TaskTable, _ scheduler: Scheduler, _ membership: Membership, _ lock: LockNode,
         _ features: FeatureGate, _ clock: WallClock, at now: Instant

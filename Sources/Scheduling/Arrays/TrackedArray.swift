@@ -3,7 +3,7 @@ import Table
 
 /// One array as a node sees it: its progress, whether it is stopped, and what the node does next.
 package struct TrackedArray: Sendable {
-    /// After a chunk this short, the next skips the steal delay, which would waste too much time.
+    /// If a chunk ran for less than this, the next skips the steal delay, which would dominate.
     private static let shortRun: Duration = .seconds(1)
 
     let names: PartNames
@@ -21,7 +21,7 @@ package struct TrackedArray: Sendable {
     package private(set) var isCanceled = false
     /// The array's committed close.
     package private(set) var outcome: TaskOutcome?
-    /// The array's failed outcome if a parent was collected too early.
+    /// The outcome that fails the array if a task that it depends on was collected too early.
     private var orphanedOutcome: TaskOutcome?
     /// Whether its dependencies, or a bulk cancel, keep the array from starting chunks.
     private(set) var isHeldBack = true
@@ -63,7 +63,7 @@ package struct TrackedArray: Sendable {
         madeProgress(at: now)
     }
 
-    /// Applies a chunk's row; returns whether the chunk was on offer to the stealer without one.
+    /// Applies a chunk's row; returns whether the chunk was still on offer to the stealer.
     mutating func update(row: TaskRecord, number: Int, node: NodeID, at now: Instant) -> Bool {
         let attempt = row.latestAttempt
         if let time = attempt?.started { started = min(started ?? time, time) }
@@ -159,7 +159,7 @@ package struct TrackedArray: Sendable {
     /// Whether any chunk is still open and has no row.
     var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
 
-    /// Whether the array is open and a chunk has started; a canceled member is not a start.
+    /// Whether the array is open and a chunk has started; canceling a member does not count.
     package var isRunning: Bool {
         outcome == nil && (started != nil || progress.finished.count > progress.canceled.count)
     }

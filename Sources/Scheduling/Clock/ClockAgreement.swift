@@ -121,7 +121,7 @@ package struct ClockAgreement: Sendable {
         verdict(on: own, at: now).reached
     }
 
-    /// Like `reached(own:at:)`, but `nil` until the clocks have been read after `start`.
+    /// The latest time that most clocks have passed; `nil` until they were read after `start`.
     ///
     /// Older readings may lag: each is dated on arrival, which is late if this node was frozen. One
     /// taken after `start` shows at least the time of `start`.
@@ -132,7 +132,7 @@ package struct ClockAgreement: Sendable {
         return verdict(on: own, at: now, askedSince: start).reached
     }
 
-    /// Why no time counts as reached, as a clause about the node; `nil` when the clocks agree.
+    /// Why this node has no agreed time, as a clause for messages; `nil` when the clocks agree.
     func disagreement(own: WallTime, at now: Instant) -> String? {
         Self.describe(verdict(on: own, at: now))
     }

@@ -6,7 +6,7 @@ import Model
 /// reading is dated at its arrival, so it never runs ahead of the peer's clock.
 package struct ClockReadings: Sendable {
     enum Verdict: Equatable {
-        /// Most clocks are close to this node's, and both they and it have passed `reached`.
+        /// Most peers' clocks are close to this node's; they and this node's have passed `reached`.
         case agreed(reached: WallTime)
         /// This node's lead over the median of the disagreeing peers; negative if it is behind.
         case differs(by: Duration, peerCount: Int)
@@ -20,7 +20,7 @@ package struct ClockReadings: Sendable {
     ///
     /// It can be generous: a time counts as reached only when most clocks have passed it.
     package static let tolerance: Duration = .seconds(10)
-    /// How long a reading or a panel stays valid.
+    /// How long a clock reading, or the choice of peers to poll, stays valid.
     package static let lifetime: Duration = .seconds(60)
 
     private(set) var panel: ClockPanel?

@@ -18,7 +18,7 @@ struct DelayedStarts: Sendable {
     /// How many entries are kept: at most two for each open task.
     var count: Int { order.count + released.count }
 
-    /// A record has changed, or was collected.
+    /// Starts or stops tracking a task's start time after its record changed or was collected.
     mutating func update(_ task: TaskID, _ record: TaskRecord?) -> [Action] {
         if let record, record.outcome == nil {
             guard let time = record.spec.notBefore, !record.kind.isFolded,
@@ -33,7 +33,7 @@ struct DelayedStarts: Sendable {
         return [.alarm(.delays, order.next)]
     }
 
-    /// Lets the tasks start whose time has come.
+    /// Releases the tasks whose start time is at or before `reached`.
     mutating func release(upTo reached: WallTime, _ table: TaskTable) -> [Action] {
         var actions: [Action] = []
         for _ in 0..<DelayedStarts.releasesMax {

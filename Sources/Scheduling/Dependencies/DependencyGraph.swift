@@ -17,7 +17,7 @@ struct DependencyGraph: Sendable {
 
     private enum State: Equatable, Sendable {
         case waiting, met
-        /// `origin` is the task whose committed outcome began the chain of cancellations.
+        /// The task can never start; `origin`'s outcome began the chain of cancellations.
         case never(parent: TaskID, TaskOutcome.Kind, origin: TaskID)
         case parentCollected(TaskID)
     }
@@ -59,11 +59,11 @@ struct DependencyGraph: Sendable {
     private var uploaders: [TaskID: Set<TaskID>] = [:]
     /// The submission dots of awaited parents that are not in the table.
     private var unknown: [TaskID: BirthDot] = [:]
-    /// Arrays that have ended, and whose remaining edges wait for the results of their chunks.
+    /// Ended arrays with dependents that still wait for the chunks' results.
     private var lackingResults: Set<TaskID> = []
-    /// Ended arrays with an edge that waits only for the array's summary.
+    /// Ended arrays with a dependent that waits only for the array's summary.
     private var lackingEnds: Set<TaskID> = []
-    /// The parents with an edge that waits for their start.
+    /// The parent tasks whose start a dependent waits for.
     private var awaitedStarts: Set<TaskID> = []
 
     init(mutation: NodeMutation?) {
@@ -72,7 +72,7 @@ struct DependencyGraph: Sendable {
 
     // MARK: Events
 
-    /// A record has changed, or was collected.
+    /// Updates dependency verdicts after a record changed or was collected.
     mutating func update(_ task: TaskID, _ record: TaskRecord?, _ table: TaskTable) -> Changes {
         var changes = Changes()
         decideStart(of: record?.queueID ?? task, table, &changes)
@@ -266,7 +266,7 @@ struct DependencyGraph: Sendable {
         }
     }
 
-    /// Cancels tasks that need an unrunnable parent to succeed, without waiting for its close.
+    /// Cancels tasks that need the success of a parent that can never run, before it is closed.
     private mutating func cancelDescendants(_ changes: inout Changes) {
         var next = 0
         while next < changes.decided.count {

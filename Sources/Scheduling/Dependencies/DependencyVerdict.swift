@@ -8,7 +8,7 @@ enum DependencyVerdict: Hashable, Sendable {
     case waiting
     /// No node can ever start the task, which is closed with this outcome.
     case never(TaskOutcome)
-    /// A parent's outcome is no longer known; another node may have started the task earlier.
+    /// A parent was collected, so its outcome is unknown; the task may have started elsewhere.
     case parentCollected(TaskOutcome)
 
     /// The outcome with which a task that can't start is closed.

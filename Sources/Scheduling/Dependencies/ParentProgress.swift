@@ -1,7 +1,7 @@
 import Model
 import Table
 
-/// A parent's progress according to the table, for the conditions `start` and `member`.
+/// A parent task's progress, for dependencies on its start or on one of its array members.
 struct ParentProgress {
     let parent: TaskRecord
     let table: TaskTable
@@ -20,7 +20,7 @@ struct ParentProgress {
         return haveStarted(0..<end)
     }
 
-    /// Whether it is known which members have succeeded; an array's close may arrive before its summary.
+    /// Whether it is known which array members succeeded; the close may precede the summary.
     var areEndsKnown: Bool {
         guard let outcome = parent.outcome else { return false }
         guard let array = parent.spec.array, outcome.kind != .complete, !outcome.isOfUnrunnableArray
@@ -30,7 +30,7 @@ struct ParentProgress {
         return progress.hasEnded
     }
 
-    /// Whether the member succeeded; if the parent has no such index, whether the parent did.
+    /// Whether the parent's array member `index` succeeded; without one, whether the parent did.
     func hasSucceeded(member index: UInt32) -> Bool {
         guard parent.outcome?.kind != .complete else { return true }
         guard let array = parent.spec.array, let position = array.indices.position(of: index) else {
@@ -51,7 +51,7 @@ struct ParentProgress {
 }
 
 extension TaskSpec {
-    /// The outcome that cancels a chunk whose matching parent member did not succeed; else `nil`.
+    /// The outcome that cancels a chunk if its counterpart in a parent array did not succeed.
     func unmetMemberCondition(_ table: TaskTable) -> TaskOutcome? {
         for dependency in dependencies where dependency.condition == .member {
             guard let index = chunk?.indices.first else { return nil }

@@ -70,7 +70,7 @@ package struct StartGate: Sendable {
         }
     }
 
-    /// A record has changed, or was collected.
+    /// Updates dependencies and start times after a record changed or was collected.
     mutating func taskChanged(
         _ task: TaskID, _ table: TaskTable, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
@@ -120,7 +120,7 @@ package struct StartGate: Sendable {
         return holds.add(selection, from: peer, table, at: now).map { $0 + [answer] } ?? []
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer, unless it is obsolete.
     mutating func expired(
         _ timer: Timer, _ table: TaskTable, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
@@ -133,7 +133,7 @@ package struct StartGate: Sendable {
         }
     }
 
-    /// The closes for which the lock has room; call it after every event.
+    /// The due requests to close tasks, as many as the lock can queue; call it after every event.
     package mutating func dueCloses(
         _ lock: LockNode, _ table: TaskTable, _ membership: Membership, _ arrays: TaskArrays,
         _ features: FeatureGate, at now: Instant
@@ -195,7 +195,8 @@ package struct StartGate: Sendable {
         }
         for task in changes.decided {
             if let cause = graph.cause(of: task) {
-                // Rank nodes by `cause`, so that one node closes the whole chain, in full batches.
+                // Order nodes by the ancestor `cause`, so that one node closes all its descendants,
+                // in full batches.
                 var wait = min(StartGate.closeWait * ring.place(for: cause), StartGate.closeWaitMax)
                 if table.record(cause) == nil { wait += StartGate.collectedWait }
                 closes.add(task, due: now + wait)

@@ -34,7 +34,9 @@ extension TaskSpec {
     /// Whether dependents may use the task's files after it fails, as Slurm jobs expect.
     fileprivate var leavesFilesOnFailure: Bool { checkpoint != nil || isSupervisedJob }
 
-    /// Throws unless both arrays have one member per chunk, since members can't start singly.
+    /// Throws unless this task and its parent are arrays with `--chunk 1`.
+    ///
+    /// A dependency between array members needs that, since a chunk's members can't start singly.
     private func checkMembersMatch(_ parent: TaskRecord) throws(Refusal) {
         guard array?.chunkSize != 1 || parent.spec.array?.chunkSize != 1 else { return }
         throw Refusal(
@@ -43,7 +45,7 @@ extension TaskSpec {
                 + "--chunk 1; use --after to wait for all of it")
     }
 
-    /// Refuses uploads from a retry while older nodes would omit the earlier arrays' files.
+    /// Refuses `--upload-from` a retry of an array if older nodes would omit earlier tries' files.
     func checkRetriedParents(_ table: TaskTable, _ features: FeatureGate) throws(Refusal) {
         guard !features.isOpen(.release3) else { return }
         for dependency in dependencies where dependency.upload != nil {

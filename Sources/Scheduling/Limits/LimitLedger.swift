@@ -60,7 +60,7 @@ package struct LimitLedger: Sendable {
 
     /// Updates the usage after a record changed or was collected.
     ///
-    /// A task's own node stops counting it at once when it ends, and other nodes later, by rank.
+    /// The holder stops counting an ended task at once, and other nodes later, by stealing rank.
     /// Otherwise every idle node would ask for the submitter's next task at once.
     mutating func taskChanged(
         _ task: TaskID, _ record: TaskRecord?, _ ring: CandidateRing, at now: Instant

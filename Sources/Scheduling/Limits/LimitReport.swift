@@ -14,7 +14,7 @@ package struct LimitStatus: Hashable, Sendable {
     package var used: [LimitKind: UInt64] = [:]
 }
 
-/// Tells users about limits, and about the tasks that these hold back.
+/// Reports submitters' limits, and the tasks that the limits hold back.
 package struct LimitReport {
     let ledger: LimitLedger
     let table: TaskTable

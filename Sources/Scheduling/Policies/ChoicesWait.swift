@@ -1,7 +1,7 @@
 import Model
 
 extension StealPolicy {
-    /// Few candidates for each task, the least loaded first.
+    /// A policy that gives each task `d` candidate nodes, of which the least loaded asks first.
     package static func dChoices(
         d: UInt32 = 2, late: Duration = .milliseconds(200), _ tuning: StealTuning = .standard
     ) -> StealPolicy {

@@ -16,7 +16,7 @@ struct MemorylessWait: StealRule {
     var mean: Duration
 
     var candidates: UInt32? { nil }
-    /// An exponential sample from 53 random bits is at most 37 times the mean.
+    /// 37 times the mean, the largest exponential sample that 53 random bits can give.
     var longestWait: Duration { mean * 37 }
 
     /// Draws the wait by inverse transform sampling.

@@ -1,7 +1,7 @@
 import Model
 
 extension StealPolicy {
-    /// No wait.
+    /// A policy under which every node asks for a task at once.
     static let none = StealPolicy("none", NoWait())
 }
 

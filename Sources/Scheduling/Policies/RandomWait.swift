@@ -1,7 +1,7 @@
 import Model
 
 extension StealPolicy {
-    /// A uniformly random wait, up to a bound.
+    /// A policy with a uniformly random wait of at most `bound`.
     package static func random(upTo bound: Duration = .milliseconds(40)) -> StealPolicy {
         StealPolicy("random", RandomWait(bound: bound))
     }

@@ -1,7 +1,7 @@
 import Model
 
 extension StealPolicy {
-    /// The node with the fewest tasks per core comes first.
+    /// A policy under which the node with the fewest tasks per core asks first.
     package static func spread(_ tuning: StealTuning = .standard) -> StealPolicy {
         StealPolicy("spread", SpreadWait(tuning: tuning))
     }

@@ -20,7 +20,7 @@ struct PreemptionRules {
     let stealer: Stealer
     let holders: HolderIndex
     let table: TaskTable
-    /// See `PreemptionTiming.runTimeMin`.
+    /// How long a task must run before it may be preempted for its submitter's dominant share.
     let runTimeMin: Duration
     let recent: RecentPreemptions
     /// A submitter preempted after this time may not preempt back; see `PreemptionTiming.truce`.
@@ -77,7 +77,7 @@ struct PreemptionRules {
         return victims
     }
 
-    /// The victims that make room for a rank, of those that its plan allows.
+    /// Chooses, from those in `allowed`, the victims that make room for a multi-node task's rank.
     func victims(for demand: Resources, among allowed: [TaskID: Preemption.Ground]) -> [Victim]? {
         VictimChoice(demand: demand, room: stealer.room(freeing:)).choose(from: running(allowed))
     }
@@ -105,7 +105,7 @@ struct PreemptionRules {
         }
     }
 
-    /// The most that a task with `key` could preempt, other than by share; `nil` if nothing.
+    /// The resources of lower-priority tasks and of those in `key`'s kept room; `nil` if none.
     func freeable(for key: QueueKey) -> Resources? {
         let lower = running.filter {
             $0.key.priority < key.priority || borrowers[$0.id.task]?.key == key

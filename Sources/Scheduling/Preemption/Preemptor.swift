@@ -17,7 +17,7 @@ struct Preemptor: Sendable {
         let time: Instant
     }
 
-    /// A task that the lock is asked for, although the node has no room.
+    /// A claim request for a task that fits on this node only if others are preempted.
     struct Request: Sendable {
         let waiter: StealQueue.Candidate
         let key: QueueKey
@@ -31,16 +31,16 @@ struct Preemptor: Sendable {
     private var request: Request?
     /// The earliest next search for a preemptor, unless room is freed.
     private var nextLook = Instant.zero
-    /// Preemption by share pauses until then after a lost claim, so the table can catch up.
+    /// When preemption by share resumes after a denied claim; the pause lets the table catch up.
     private var sharePauseEnd = Instant.zero
-    /// When a task may be able to preempt although nothing happens on this node.
+    /// When to search again for a task that may preempt, even if no event occurs.
     private(set) var nextDeadline: Instant?
 
     /// How many of a queue's oldest tasks may preempt by priority.
     static let windowCount = 64
     /// How many of a queue's first tasks are searched for the earliest submission.
     static let searchCount = 1_024
-    /// How many queues one call of `look` tries.
+    /// How many queues one search for a preemptor examines.
     static let linesMax = 64
 
     init(timing: PreemptionTiming, mutation: NodeMutation?) {
@@ -48,7 +48,7 @@ struct Preemptor: Sendable {
         self.mutation = mutation
     }
 
-    /// The rules for this instant, at which the node has these preemptible containers.
+    /// Builds the preemption rules from the node's current preemptible containers.
     func rules(
         _ containers: [Allocation], _ stealer: Stealer, _ holders: HolderIndex, _ table: TaskTable,
         at now: WallTime
@@ -67,25 +67,25 @@ struct Preemptor: Sendable {
 
     // MARK: Events
 
-    /// A preemptible task is claimed into kept room.
+    /// Records that a preemptible task is claimed into room kept for another task.
     mutating func lend(_ kept: KeptRoom, to task: TaskID, at now: Instant) {
         borrowers[task] = Loan(key: kept.key, resources: kept.resources, time: now)
     }
 
-    /// A task holds no room here any more.
+    /// Records that a task no longer occupies room on this node.
     mutating func released(_ task: TaskID) {
         borrowers[task] = nil
         nextLook = .zero
     }
 
-    /// Handles a grant; removes and returns the task's preemption request and loan, if any.
+    /// Handles a grant; removes and returns the task's preemption request and loan of kept room.
     mutating func granted(_ task: TaskID) -> (Request?, Loan?) {
         let own = request?.waiter.task == task ? request : nil
         if own != nil { request = nil }
         return (own, borrowers.removeValue(forKey: task))
     }
 
-    /// Restores the loan of a granted task that will run here.
+    /// Records again that a granted task, which will run here, borrows another task's kept room.
     mutating func confirm(_ loan: Loan?, to task: TaskID) { borrowers[task] = loan }
 
     /// The lock has not granted a task.
@@ -113,7 +113,7 @@ struct Preemptor: Sendable {
             .map { (line: $0, key: $1, share: shares.share(of: $1.submitter)) }
             .sorted { ($1.key.priority, $0.share, $0.line) < ($0.key.priority, $1.share, $1.line) }
         for (line, key, share) in lines.prefix(Preemptor.linesMax) {
-            // Tasks that rank below the kept room's task may not preempt.
+            // Only tasks that outrank the task for which room is kept may preempt.
             let kept = rules.stealer.keptRoom.flatMap {
                 $0.isOutranked(byPriority: key.priority, share: share, shares) ? nil : $0
             }
@@ -151,14 +151,14 @@ struct Preemptor: Sendable {
 
     // MARK: Waiters
 
-    /// A queue's overdue tasks that may fit by preempting lower priorities, best rank first.
+    /// A queue's overdue tasks that may fit by preempting lower priorities, in stealing-rank order.
     private mutating func byPriority(
         _ line: Int, only: TaskID?, _ overdueAfter: Duration, _ rules: PreemptionRules,
         at now: Instant
     ) -> [Request] {
         let (stealer, key) = (rules.stealer, rules.stealer.queue.keys[line])
         guard let freed = rules.freeable(for: key) else { return [] }
-        // Poll: no event reports the share or truce changes that let a task reclaim its room.
+        // Poll: a task may regain its kept room as shares change or time passes, without an event.
         if borrowers.values.contains(where: { $0.key == key }) {
             nextDeadline.bringForward(to: now + timing.shareInterval)
         }

@@ -15,7 +15,7 @@ struct Ageing: Sendable {
     /// When the recent ageing steps ended, oldest first.
     private var steps: [Instant] = []
     private var claimsInStep = 0
-    /// Each subject's last claim time, in two generations so that old entries are evicted.
+    /// When each submitter or queue last had a claim; two generations let old entries be evicted.
     ///
     /// Without an entry, age counts from the oldest task, so at most one task starts too early.
     private var served: [Subject: Instant] = [:]
@@ -51,7 +51,7 @@ struct Ageing: Sendable {
         return served[subject] ?? servedEarlier[subject]
     }
 
-    /// The whole steps that a submitter has waited without a claim, optionally at one priority.
+    /// How many whole ageing steps a submitter waited without a claim, optionally at one priority.
     func age(of submitter: String, priority: Int32? = nil, waitingSince since: Instant) -> Int {
         guard steps.count > 1, steps[steps.count - 2] > since else { return 0 }
         let start = max(since, lastClaim(of: submitter, priority: priority) ?? since)

@@ -29,7 +29,7 @@ package struct ClusterShares: Sendable {
         claims.current += 1
     }
 
-    /// A task that was claimed holds its resources no longer.
+    /// Subtracts a released task's resources from its submitter's share.
     package mutating func released(_ resources: Resources, by key: QueueKey) {
         guard let index = usages.index(forKey: key.submitter) else { return }
         usages.values[index].subtract(resources)

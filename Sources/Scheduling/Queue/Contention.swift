@@ -6,7 +6,7 @@ import Table
 /// All nodes see the same shares, and so prefer the same task. In a large cluster they would all
 /// ask for one new task, or all serve one submitter.
 struct Contention: Sendable {
-    /// For how long a claim is taken to be unknown to others: half the policy's rank delay.
+    /// How long other nodes are assumed not to know of a claim: half the policy's rank delay.
     private let span: Duration
     /// How many claims the cluster makes within `span`.
     private let rivals: Double
@@ -15,7 +15,7 @@ struct Contention: Sendable {
     /// The time after which every node with room has asked for a claimable task.
     let overdueAfter: Duration
 
-    /// How many nodes claim a task early within one `span`, per task in the cluster.
+    /// The target number of nodes that skip their steal delay for one task within one `span`.
     ///
     /// A higher rate shortens the wait, but wastes more lock requests (`Docs/Fairness.md`).
     private static let earlyClaimRate = 0.2

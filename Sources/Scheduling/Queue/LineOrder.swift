@@ -26,7 +26,7 @@ struct LineOrder: Sendable {
         /// The submitter's usage, including this pass's claims.
         var usage: HolderIndex.Usage
         var share: Double
-        /// See `Contention.unseenShare`.
+        /// A random guess at what claims not yet seen here add to the submitter's share.
         let unseenShare: Double
         /// The submitter's last claim time; breaks ties, as when all shares are zero.
         var lastClaim: Instant
@@ -111,7 +111,7 @@ struct LineOrder: Sendable {
             if rank(of: entries[index], top) < rank(of: entries[best], top) { best = index }
         }
         let highest = entries[best]
-        // Of the winner's queues that have aged up to its top priority, pick the longest waiting.
+        // Pick this submitter's longest-waiting queue among those aged up to its top priority.
         let lifted = entries[best...].prefix { $0.account == highest.account }
             .filter { Int($0.priority) + $0.age >= Int(highest.priority) }
         return lifted.max { ($0.age, $0.priority, $1.since) < ($1.age, $1.priority, $0.since) }
@@ -125,7 +125,7 @@ struct LineOrder: Sendable {
         kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
-    /// The aged priority of queue `key` if it would be served before `next` given room; else `nil`.
+    /// The aged priority of queue `key`; `nil` unless it would precede `next` if its tasks fit.
     func level(of key: QueueKey, waitingSince since: Instant, before next: Entry) -> Int? {
         let top = topPriority
         let lineAge = shares.ageing.age(
@@ -142,7 +142,7 @@ struct LineOrder: Sendable {
         return own < (-self.level(of: next), share(of: next), next.since) ? level : nil
     }
 
-    /// The aged priority with which the winning entry's submitter competed.
+    /// The priority, after ageing, of the submitter whose queue `first` is served next.
     func level(of first: Entry) -> Int {
         let highest = entries.first { $0.account == first.account } ?? first
         return -rank(of: highest, topPriority).0
@@ -171,7 +171,7 @@ struct LineOrder: Sendable {
                 lastClaim: shares.ageing.lastClaim(of: submitter) ?? Instant(nanoseconds: .min)))
     }
 
-    /// Works out the ages, and how much of the cluster the submitters with a backlog hold.
+    /// Computes each queue's ageing steps, and the share of tasks held by backlogged submitters.
     private mutating func weighWaits() {
         var (begin, backloggedCount) = (0, 0)
         while begin < entries.count {

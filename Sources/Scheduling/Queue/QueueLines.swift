@@ -45,7 +45,7 @@ struct QueueLines: Sendable {
         if let key = keyOfTask[task] { change(&queues[position(of: key)]) }
     }
 
-    /// Sets what limits leave to each submitter.
+    /// Sets each submitter's remaining allowance under its limits.
     mutating func limit(to allowances: LimitAllowances) {
         guard allowances.limits.isInForce || self.allowances.limits.isInForce else { return }
         self.allowances = allowances
@@ -100,14 +100,14 @@ struct QueueLines: Sendable {
         return line < keys.count && keys[line] == key ? line : nil
     }
 
-    /// See `StealQueue.oldest(fitting:)`.
+    /// The oldest task in queue `line` that fits into `room` and is not postponed.
     mutating func oldest(in line: Int, fitting room: Resources) -> StealQueue.Candidate? {
         queues[line].oldest(fitting: room)
     }
 
     /// Whether some queue has been claimable since `cutoff`, but has nothing that fits `room`.
     ///
-    /// A task that needs a counted resource is ignored: nodes that lack it may well be idle.
+    /// A task that needs a named resource is ignored: nodes that lack it may well be idle.
     mutating func hasBlockedLine(since cutoff: Instant, room: Resources, capacity: Resources)
         -> Bool
     {

@@ -33,7 +33,7 @@ struct StealQueue: Sendable {
 
         fileprivate var isVisible: Bool { !isBackingOff && !isRemoved && !isPlanned }
 
-        /// The task's sort key on a node that is `lag` ranks behind the task's first candidate.
+        /// The task's sort key on a node whose stealing rank for it is `lag`.
         ///
         /// Under a backlog, different nodes prefer different tasks, but no node passes over a
         /// fitting task for ever.
@@ -49,7 +49,7 @@ struct StealQueue: Sendable {
         var end: Instant
     }
 
-    /// The candidates; holes use a flag, since reading a field of an optional copies all of it.
+    /// The candidates; removed ones are flagged, not `nil`, since reading an optional copies it.
     private var order: [Candidate] = []
     /// Where each candidate stands in `order`.
     private var positions: [TaskID: Int] = [:]
@@ -67,9 +67,9 @@ struct StealQueue: Sendable {
     static let windowCount = 256
     /// How many entries of `order` form a block, which is skipped whole if none can fit.
     static let blockCount = 32
-    /// How much younger a task counts for each rank that this node is behind its first candidate.
+    /// The age deducted from a task for each step of this node's stealing rank for it.
     ///
-    /// If rank always outweighed age, a task whose first candidates are gone or full would starve.
+    /// If rank always outweighed age, a task whose preferred nodes are gone or full would starve.
     static let rankAge: Duration = .seconds(1)
     /// Stale backoff timers are purged only above this count.
     static let backoffsSlack = 4_096
@@ -149,7 +149,7 @@ struct StealQueue: Sendable {
 
     subscript(task: TaskID) -> Candidate? { positions[task].map { order[$0] } }
 
-    /// Whether a candidate may fit; `false` is certain.
+    /// Whether any candidate may fit into `room`; false positives are possible.
     func mayFit(within room: Resources) -> Bool {
         sizes.mayFit(within: allowance?.cap(room) ?? room)
     }

@@ -5,7 +5,7 @@ package import Model
 package import Table
 
 extension Dispatcher {
-    /// The inputs of the rank rules.
+    /// Bundles the state that the rules for multi-node tasks read.
     package func rankContext(_ table: TaskTable, _ membership: Membership) -> RankContext {
         RankContext(table: table, membership: membership, voids: scheduler.voids)
     }
@@ -38,7 +38,7 @@ extension Dispatcher {
     /// Whether `planRanks` may have anything to do.
     package var needsPlan: Bool { scheduler.rankTurn.hasWork }
 
-    /// Keeps a claimed multi-node task in the plan while it gathers; `offer` adds queued ones.
+    /// Keeps a multi-node task in the plan while its ranks are claimed; `offer` adds queued tasks.
     mutating func trackWait(of task: TaskID, _ record: TaskRecord?) {
         guard let record else { return scheduler.set(task, waiting: nil) }
         guard record.needsPlan, record.state != .queued || record.isCancelRequested else { return }

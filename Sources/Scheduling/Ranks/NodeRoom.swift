@@ -54,8 +54,8 @@ struct NodeRoom {
     ) -> RoomForecast? {
         let (others, victims) = (held.filter { $0.listedID != task.id }, victims(of: precedence))
         let isShort = !hasRoom && favored == nil && fits(demand, without: victims.keys)
-        // If the table shows room that the node lacks, any task there may be overusing. If all of
-        // them are victims, a program outside Magpie uses the room, so it may never be free.
+        // If the node has less room than the table shows, any of its tasks may exceed its
+        // reservation. If all are victims, an outside program uses the room, perhaps for ever.
         if isShort, others.count == victims.count { return nil }
         return RoomForecast(
             for: demand, among: others, behind: hasRoom ? nil : favored,

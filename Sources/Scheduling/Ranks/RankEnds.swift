@@ -62,7 +62,7 @@ struct RankEnds {
         }
         guard zero.endCause != .timedOut, zero.endCause != .displaced else { return .own }
         if let failure = failure(before: hasFailed ? zero.ended : nil) { return failure }
-        // If the ranks were stopped for a node that only seemed lost, the attempt counts as lost.
+        // If the ranks were stopped because a node seemed lost, the attempt counts as lost.
         let isCutShort =
             zero.endCause == .ranksEnded
             || stopped != nil && zero.endCause == nil && !hasFailed

@@ -6,7 +6,7 @@ import Table
 ///
 /// A stale table can only start or stop a rank late, never wrongly.
 enum RankFollower {
-    /// The next step of a live claim, if one is due.
+    /// The action that is now due for a rank that this node holds, if any.
     static func step(_ allocation: Allocation, _ context: RankContext, _ mutation: NodeMutation?)
         -> ContainerSupervisor.Command?
     {

@@ -9,7 +9,7 @@ import Table
 struct RankLeader: Sendable {
     /// How long rank 0 keeps gathering without room, in case another task releases its claims.
     static let patience: Duration = .milliseconds(500)
-    /// How long the other nodes have to claim their ranks, beside their delay for missing data.
+    /// How long other nodes have to claim their ranks, on top of their delay for missing data.
     static let claimTime: Duration = .seconds(4)
     /// How often the gathering timeout may double, to allow for a slow cluster.
     static let doublingsMax: UInt8 = 3
@@ -20,7 +20,7 @@ struct RankLeader: Sendable {
     private var port: UInt16?
     private var gatherEnd = Instant.distantFuture
     private var patienceEnd: Instant?
-    /// When the next step is due without an event.
+    /// When `step` must next be called, even if no event occurs.
     private(set) var nextDeadline: Instant?
 
     init(dataDelayMax: Duration, mutation: NodeMutation?) {
@@ -28,10 +28,10 @@ struct RankLeader: Sendable {
         self.mutation = mutation
     }
 
-    /// The driver has found a free port.
+    /// Records the free port that the driver found for rank 0.
     mutating func found(port: UInt16) { self.port = port }
 
-    /// The next step of rank 0's live claim; call it again once the actions are performed.
+    /// Advances rank 0's attempt by one step; call it again once the actions are performed.
     mutating func step(
         _ zero: Allocation, _ plan: RankPlan, _ context: RankContext, isLeaseHeld: Bool,
         at now: Instant

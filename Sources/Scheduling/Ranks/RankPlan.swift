@@ -39,7 +39,7 @@ package struct RankPlan: Sendable {
 
     /// The room that this node keeps for a multi-node task.
     struct Hold: Sendable {
-        /// How near the start is; the nearer, the fewer other tasks may use the room.
+        /// How close the task is to starting; at later stages, fewer other tasks may use its room.
         enum Stage: Comparable {
             /// Too few nodes have room.
             case waiting
@@ -74,7 +74,7 @@ package struct RankPlan: Sendable {
 }
 
 extension RankPlan {
-    /// Plans for the tasks that wait in a scheduler.
+    /// Computes the plan for the multi-node tasks that wait in `scheduler`.
     init(
         _ scheduler: Scheduler, _ preemptor: Preemptor, _ supervisor: ContainerSupervisor,
         _ arrays: TaskArrays, _ context: RankContext, mutation: NodeMutation?, wall: WallTime,

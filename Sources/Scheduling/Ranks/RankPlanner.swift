@@ -21,7 +21,7 @@ struct RankPlanner {
 
     private struct Waiter {
         let task: TaskRecord
-        /// The unclaimed ranks; `nodes` are the holders of the others.
+        /// The numbers of the task's unclaimed ranks.
         let missing: [Int]
         let nodes: Set<NodeID>
         /// The nodes on which a rank of the task failed to start.
@@ -177,7 +177,7 @@ struct RankPlanner {
 
     // MARK: Starting
 
-    /// Assigns a task's unclaimed ranks; returns the room that this node keeps if it gets one.
+    /// Assigns unclaimed ranks to nodes; returns the room to keep here if this node gets a rank.
     private mutating func deal(_ waiter: Waiter) -> RankPlan.Hold? {
         let (task, count) = (waiter.task, waiter.missing.count)
         noteShortage(for: waiter)
@@ -209,7 +209,7 @@ struct RankPlanner {
         return hold(for: waiter, on: opening.index, isGathering ? .gathering : .ready, until: now)
     }
 
-    /// A node's room for a rank, unless it is kept for a task that this one would delay.
+    /// A node's room for a rank; `nil` if using it would delay a task for which it is kept.
     private func unkeptOpening(for waiter: Waiter, on index: Int) -> Opening? {
         guard !nodes[index].ranked.contains(waiter.task.id),
             var found = opening(for: waiter, on: index), isAble(index, waiter.task.spec)
@@ -269,8 +269,9 @@ struct RankPlanner {
 
     private func isOwn(_ index: Int) -> Bool { nodes[index].member.id == keepers.membership.id }
 
-    /// Whether a node can run a task; if this node can't, a peer must be confirmed to be able to.
+    /// Whether the node at `index` can run a task.
     ///
+    /// If the local node can't run it, a peer counts only if its metadata confirms that it can.
     /// Otherwise the plan could keep room for a task that no node ever claims.
     private func isAble(_ index: Int, _ spec: TaskSpec) -> Bool {
         let member = nodes[index].member
@@ -279,7 +280,9 @@ struct RankPlanner {
                 || !isOwn(index) && Eligibility.isConfirmed(spec, on: member.metadata))
     }
 
-    /// The single-node task whose kept room `waiter` may not take; on peers, only priority counts.
+    /// The single-node task for which a node keeps room, if it outranks `waiter`.
+    ///
+    /// For peers, only the priorities are compared.
     private func favored(before waiter: Waiter, on index: Int) -> TaskRecord? {
         guard !isOwn(index) else {
             return own.favored.flatMap {

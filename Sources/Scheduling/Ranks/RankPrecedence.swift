@@ -51,7 +51,7 @@ struct RankPrecedence: Sendable {
         (isGathering ? 0 : 1, -key.priority, share, lastClaim(of: key))
     }
 
-    /// Whether a single-node task goes first; `since` is when this node was offered it.
+    /// Whether the single-node task `other`, offered here at `since`, precedes this task.
     func follows(_ other: TaskRecord, since: Instant, countsAgeing: Bool = false) -> Bool {
         let line = QueueKey(other.spec)
         // A chunk or a retry waits from when it was offered, not from its submission.
@@ -70,7 +70,7 @@ struct RankPrecedence: Sendable {
                 && since < keptSince ?? now && shares.share(of: line.submitter) <= share
     }
 
-    /// Whether another multi-node task goes first.
+    /// Whether the multi-node task `other` precedes this task.
     func follows(_ other: RankPrecedence) -> Bool {
         let last = other.isGathering ? Instant(nanoseconds: .min) : lastClaim(of: other.key)
         return other.key.priority >= key.priority
@@ -108,7 +108,7 @@ struct RankPrecedence: Sendable {
         if line.priority > level { return true }
         guard line.submitter != key.submitter else { return since < instant(of: submitted) }
         // Other submitters' shares fall as nodes empty, so by shares alone this task would starve.
-        // Each therefore overtakes only once, unless its share is under half of `wideShare`.
+        // So each submitter overtakes it only once, unless its share is under half of `wideShare`.
         let isTheirTurn = theirs <= share && max(since, last) < keptSince ?? now
         return isTheirTurn || 2 * theirs < wideShare
     }

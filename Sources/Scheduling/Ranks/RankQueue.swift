@@ -45,7 +45,7 @@ struct RankQueue: Sendable {
 }
 
 extension TaskRecord {
-    /// Whether a `RankPlan` decides when this task is claimed; with one rank, it waits like any other.
+    /// Whether a `RankPlan` decides when this task is claimed; true only with several ranks.
     var needsPlan: Bool { spec.leadsRanks && spec.rankCount > 1 }
 
     /// Whether rank 0 is claimed, and the other ranks may still lack nodes.

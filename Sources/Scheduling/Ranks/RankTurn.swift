@@ -13,16 +13,16 @@ struct RankTurn: Sendable {
     static let delayMax: Duration = .seconds(1)
     /// The pause after planning, per unit of `RankPlan.cost`; bounds the planner's CPU use.
     private static let pausePerCost: Duration = .microseconds(10)
-    /// A task that backs off for longer gets no kept room, as it may never be able to start.
+    /// The longest backoff during which room is kept for a task; beyond it, it may never start.
     private static let backoffMax: Duration = .seconds(10)
 
     private var queue = RankQueue()
     private(set) var plan = RankPlan()
     private var isStale = false
     private var pauseEnd = Instant.zero
-    /// The offer for which the lock was asked.
+    /// The offered rank whose claim request is pending.
     private var asked: RankPlan.Offer?
-    /// When the next scheduling round is due without an event.
+    /// When the next scheduling round is due, even if no event occurs.
     private(set) var nextDeadline: Instant?
 
     /// Whether `beginRound` must be called.
@@ -44,7 +44,7 @@ struct RankTurn: Sendable {
         if invalidate() { nextDeadline = max(pauseEnd, now + .milliseconds(1)) }
     }
 
-    /// A round begins; returns whether to call `replace` now.
+    /// Begins a scheduling round; returns whether to compute a new plan and pass it to `replace`.
     mutating func beginRound(at now: Instant) -> Bool {
         nextDeadline = isStale && now < pauseEnd ? pauseEnd : nil
         return isStale && nextDeadline == nil
@@ -87,7 +87,9 @@ struct RankTurn: Sendable {
         if newer.displacesKeptRoom { stealer.giveUpRoom() }
     }
 
-    /// The overtaken tasks that outrank the multi-node task with room kept here; `nil` without one.
+    /// The tasks that don't fit here, yet outrank the multi-node task for which room is kept.
+    ///
+    /// The result is `nil` unless this node keeps room only for a multi-node task.
     func passedTasks(
         _ stealer: inout Stealer, _ arrays: TaskArrays, _ table: TaskTable, lead: Duration,
         at now: Instant
@@ -101,7 +103,7 @@ struct RankTurn: Sendable {
             }
     }
 
-    /// The rank to ask for now, after the tasks that a round has chosen.
+    /// The rank to claim now, if any, in addition to the tasks that this round has chosen.
     mutating func take(_ stealer: Stealer, _ table: TaskTable, at now: Instant) -> Stealer.Choice? {
         // A stale plan may offer room that is no longer free.
         guard !isStale else { return nil }

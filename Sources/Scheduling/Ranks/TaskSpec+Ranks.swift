@@ -34,7 +34,7 @@ extension TaskSpec {
         options.network = .host
     }
 
-    /// Throws if this is a rank other than 0.
+    /// Refuses to cancel a rank other than 0, which can only be canceled with its task.
     func checkCanceledAlone() throws(Refusal) {
         guard owningTask != nil else { return }
         throw Refusal(.invalid, "a rank can't be canceled alone; cancel its task")

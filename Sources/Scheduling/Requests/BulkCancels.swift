@@ -14,7 +14,7 @@ struct BulkCancels: Sendable {
 
     var count: Int { cancels.count }
 
-    /// Starts a bulk cancel; `peers` are the reachable peers that support holds.
+    /// Starts a bulk cancel; `peers` are the reachable peers that support `CancelHolds`.
     mutating func start(
         _ filter: TaskFilter, of submitter: String?, for request: RequestID, number: UInt64,
         peers: [NodeID],
@@ -38,7 +38,7 @@ struct BulkCancels: Sendable {
         return advance(number, table, at: now)
     }
 
-    /// A peer has confirmed its hold.
+    /// Records a peer's confirmation that it will not start the tasks of bulk cancel `number`.
     mutating func held(
         _ number: UInt64, by peer: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action] {
@@ -57,26 +57,26 @@ struct BulkCancels: Sendable {
 /// One bulk cancel: holds the tasks back on all nodes, flags them page by page, and replies.
 private struct BulkCancel: Sendable {
     private enum Phase: Equatable, Sendable {
-        /// Peers are confirming the hold.
+        /// Waiting for peers to confirm that they will not start the selected tasks.
         case holding
         case flagging(from: TaskID?)
-        /// The cancel flags of queued tasks are replicating to peers that have no hold.
+        /// The cancel flags of queued tasks are replicating to peers that may still start them.
         case spreading
         case flaggingDeferred
         case storing
-        /// The client has its answer, and the holds stay until the lock has closed the tasks.
+        /// The client has its answer; the tasks stay held back until the lock has closed them.
         case closing
         case done
     }
 
     /// How many records one step looks at.
     private static let pageSize = 1_024
-    /// How long peers have to confirm the hold, and how long flags get to reach those that did not.
+    /// How long peers get to confirm a hold; cancel flags get as long to reach those that don't.
     private static let peerWait: Duration = .seconds(1)
-    /// How long a page waits for the one before it to reach the disk.
+    /// How long a batch of cancel flags waits for the previous batch to reach the disk.
     private static let diskWait: Duration = .milliseconds(100)
     private static let renewalInterval: Duration = .seconds(1)
-    /// How long holds are renewed; after that, the scheduler closes what is left.
+    /// How long nodes are asked to hold the tasks back; the scheduler closes any left after that.
     private static let holdTimeMax: Duration = .seconds(60)
 
     private let selection: CancelSelection
@@ -90,7 +90,7 @@ private struct BulkCancel: Sendable {
     private var due: Instant
     private var nextRenewal: Instant
     private var canceled: [TaskID] = []
-    /// Running tasks, canceled last so that a peer without a hold can't start queued ones instead.
+    /// Running tasks, canceled last so that no peer starts a selected task in the room they free.
     private var deferred: [TaskID] = []
     private var unstored: [TaskID] = []
     private var isRefused = false
@@ -192,7 +192,7 @@ private struct BulkCancel: Sendable {
 }
 
 extension TaskRecord {
-    /// Whether the node that accepts a cancel closes the task itself.
+    /// Whether the node that accepts a cancel also closes this task in the lock.
     ///
     /// Arrays instead end chunk by chunk, and schedules with their next run.
     var isClosedByCancel: Bool { state == .queued && kind.runs }

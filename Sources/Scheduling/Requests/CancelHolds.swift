@@ -6,7 +6,7 @@ import Table
 /// Cancel flags for many tasks take seconds to spread, while the first canceled tasks already free
 /// their slots. A hold is only in memory, and ends by itself unless it is renewed.
 package struct CancelHolds: Sendable {
-    /// Identifies a hold.
+    /// Identifies one bulk cancel's hold on its tasks.
     package struct Key: Hashable, Sendable {
         let node: NodeID
         let number: UInt64

@@ -166,7 +166,7 @@ extension Dispatcher {
         return submission
     }
 
-    /// Where the largest tree of a new task probably is, if other nodes may wait long for that.
+    /// The nodes that probably store a new task's largest tree; empty if it is quick to fetch.
     private func dataHolders(of spec: TaskSpec, _ context: AdmissionContext) -> [NodeID] {
         guard context.features.isOpen(.release6),
             let tree = (spec.uploads + spec.dataTrees).max(by: { $0.sizeBytes < $1.sizeBytes }),

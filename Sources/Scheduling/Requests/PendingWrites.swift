@@ -19,7 +19,7 @@ package struct PendingWrites: Sendable {
         }
     }
 
-    /// The most tasks with a waiting submission, and likewise with a waiting cancel.
+    /// The most tasks whose submissions may wait for disks; cancels have the same limit.
     static let countMax = 65_536
 
     /// How many pauses and resumes of one schedule may wait.
@@ -140,7 +140,7 @@ package struct PendingWrites: Sendable {
 
     // MARK: What the table reports
 
-    /// This many disks hold the task.
+    /// Records that `copies` disks hold the task, and answers clients for which that is enough.
     package mutating func stored(_ task: TaskID, copies: Int, _ table: TaskTable) -> [Action] {
         var actions = unstoredCancels.contains(task) ? answerCancels(of: task, table) : []
         guard let pending = submissions[task] else { return actions }
@@ -160,7 +160,7 @@ package struct PendingWrites: Sendable {
     /// The local disk holds this node's changes to the task.
     package mutating func storedLocally(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let cancels = answerCancels(of: task, table)
-        // Answer pauses only after the last write: this one may be from an earlier change.
+        // Answer pause requests only after the last write, since an earlier one may lack the pause.
         guard pauses[task] != nil, !table.isStoring(task) else { return cancels }
         return cancels + answerPauses(of: task, .accepted)
     }

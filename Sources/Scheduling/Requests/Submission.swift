@@ -145,7 +145,7 @@ struct Submission: Sendable {
 
 /// How many disks must hold a task before its submission is acknowledged.
 package enum AckLevel: Hashable, Sendable {
-    /// This many, 1 or more; fewer when fewer nodes are in reach within `NodeConfiguration.ackWait`.
+    /// This many disks, at least 1; fewer if too few nodes respond in `NodeConfiguration.ackWait`.
     case copies(UInt32)
     /// More than half of the members that have not left.
     case majority

@@ -17,15 +17,15 @@ struct Backfill {
         case startsBy(Instant)
     }
 
-    /// The slack that a task needs if it must fetch data, which its timeout does not cover.
+    /// The extra time assumed for a task that must fetch data, which its timeout does not cover.
     static let fetchTime: Duration = .seconds(120)
-    /// The slack that a multi-node task needs to claim its ranks and start them together.
+    /// The extra time assumed for a multi-node task to claim its ranks and start them together.
     static let rankTime: Duration = .seconds(10)
     /// The longest grace period allowed in room kept for ranks, since all ranks would wait for it.
     static let graceMax: Duration = .seconds(120)
 
     let kept: KeptRoom
-    /// The plan's hold, if the room is kept for a multi-node task.
+    /// The `RankPlan`'s reservation on this node, if the room is kept for a multi-node task.
     let hold: RankPlan.Hold?
     let shares: ClusterShares
     let content: ContentService
@@ -42,7 +42,7 @@ struct Backfill {
         return .startsBy(deadline)
     }
 
-    /// The slack that a multi-node task needs, assuming that its nodes must fetch its files.
+    /// The set-up time of a multi-node task, assuming that its nodes must fetch its files.
     static func setUpTime(onSeveralNodes record: TaskRecord) -> Duration {
         let spec = record.resumingSpec
         let needsNothing = spec.inputTrees.isEmpty && spec.rootfs.imageDigest == nil

@@ -13,7 +13,7 @@ struct ClaimReturns: Sendable {
 
     /// When each backfilled task must have started.
     private var deadlines: [TaskID: Instant] = [:]
-    /// The claims that could move to a free node; the next review releases them if still true.
+    /// The claims that could move to a free node; released if they still can at the next review.
     private var movable: Set<ContainerID> = []
 
     /// Sets the deadline by which a task in kept room must start.

@@ -9,14 +9,14 @@ package struct KeptRoom: Sendable {
     package var task: TaskID
     var resources: Resources
     var key: QueueKey
-    /// See `PassedTask.level`.
+    /// The waiting task's priority after ageing; tasks with a higher one may use the room.
     package var level: Int
     /// When a backfilled task must have ended.
     ///
     /// It is never postponed, or a chain of backfilled tasks could extend it for ever.
     var backfillEnd = Instant.distantFuture
 
-    /// When a task must start to have ended in time; `nil` if it has no timeout.
+    /// The latest start at which a task's timeout ends by `backfillEnd`; `nil` without a timeout.
     func startDeadline(of spec: TaskSpec) -> Instant? {
         spec.timeout.map { backfillEnd - ($0 + spec.grace) }
     }
@@ -43,7 +43,7 @@ package struct PassedTask: Hashable, Sendable {
 
     /// How long tasks of equal priority may overtake a task before room is kept for it.
     static let lead: Duration = .seconds(30)
-    /// After this wait a second node keeps room.
+    /// How long an overtaken task waits before a second node also keeps room for it.
     static let firstJoin: Duration = .seconds(120)
 
     /// How many nodes should keep room: one per task, plus more as the wait grows.
@@ -56,7 +56,7 @@ package struct PassedTask: Hashable, Sendable {
 }
 
 extension PassedTask {
-    /// A queue that is ahead in order; only its tasks queued by `cutoff` count.
+    /// A queue that would be served first if its tasks fit; only those queued by `cutoff` count.
     private typealias Line = (line: Int, level: Int, since: Instant, cutoff: Instant)
 
     /// The tasks of this priority or a higher one that do not fit into `room`.

@@ -36,7 +36,7 @@ package struct RoomForecast {
     /// The longest grace period of the tasks that may have to be stopped.
     let victimGrace: Duration
 
-    /// Like `estimate`, but it never grows while the node takes nothing new.
+    /// The estimated wait for room, ignoring tasks' ages, so that only new claims can increase it.
     var agelessEstimate: Duration { max(timedWait, Self.guessMin * unknownCount) }
 
     /// A task without a timeout is assumed to run this much longer, plus an eighth of its age.
@@ -98,6 +98,6 @@ package struct RoomForecast {
 }
 
 extension TaskSpec {
-    /// Whether the task is assumed to run for ever; ranks are not, though they restart `.always`.
+    /// Whether the task is assumed to run for ever; never true of ranks, even with `.always`.
     var isService: Bool { restart == .always && timeout == nil && !isPreemptible && ranks == nil }
 }

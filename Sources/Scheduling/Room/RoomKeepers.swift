@@ -29,7 +29,7 @@ package struct RoomKeepers {
         var free: [(member: MemberInfo, place: Int)] = []
         /// How many nodes may keep room, after subtracting the keepers for earlier tasks.
         var countMax = 0
-        /// This node's rank; `nil` if it will never have room.
+        /// This node's place among the possible keepers; `nil` if it will never have room.
         var own: Rank?
         /// Whether this node is known as one of the keepers.
         var isKeeper = false
@@ -75,7 +75,7 @@ package struct RoomKeepers {
         return open > 0
     }
 
-    /// Whether to go on keeping room: this node can still get it, and is among the best `count`.
+    /// Whether to go on keeping room: the task can still fit, and this node is in the best `count`.
     func mayStay(for record: TaskRecord, among count: Int) -> Bool {
         let field = field(for: record)
         guard let own = field.own else { return false }
@@ -115,7 +115,7 @@ package struct RoomKeepers {
             } else if isAlike {
                 if let rank { field.keepers.append(rank) }
             } else if let other, other.state == .queued, other.spec.priority >= spec.priority {
-                // Keepers for a multi-node task do not count against the bound.
+                // Keepers for a multi-node task do not count against the limit on keepers.
                 guard other.spec.rankCount == 1 else { continue }
                 let isEarlier = (other.submitted, other.id) < (record.submitted, record.id)
                 if isEarlier || other.spec.priority > spec.priority { field.countMax -= 1 }

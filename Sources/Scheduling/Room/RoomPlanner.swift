@@ -38,7 +38,9 @@ struct RoomPlanner: Sendable {
         stealer.limitBackfill(to: now + blocked)
     }
 
-    /// Whether to end the batch and review kept room, as `task` is not from `first`'s queue.
+    /// Whether to end the batch of claims and review kept room before claiming `task`.
+    ///
+    /// That is needed only if `task` is from another queue than the batch's `first` task.
     func needsLook(at task: TaskID, after first: TaskID, _ stealer: Stealer) -> Bool {
         let queue = stealer.queue
         guard queue.key(of: task) != queue.key(of: first), queue.key(of: task) != .closing

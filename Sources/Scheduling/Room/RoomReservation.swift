@@ -6,7 +6,7 @@ package import Table
 /// Every node computes this from the table alone. A keeper is replaced only by a node that will
 /// have room sooner, so replacements cannot prolong the wait for ever.
 package struct RoomReservation: Sendable {
-    /// A node that will have room if it takes nothing new.
+    /// A node that will have room if it claims no new tasks.
     typealias Prospect = (node: NodeID, forecast: RoomForecast)
 
     /// For each keeper, when a task that uses its room must have ended.
@@ -29,7 +29,8 @@ package struct RoomReservation: Sendable {
         // `surest` and `soonest` are the same nodes if all tasks have a timeout, or none has.
         let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
         var soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
-        // If only queued tasks make `soonest` uncertain, use `surest`: estimates omit their time.
+        // Prefer `surest` if `soonest` is uncertain only due to queued tasks, whose run time the
+        // estimates omit.
         if soonest.allSatisfy(\.forecast.untimedTasks.isEmpty),
             surest.allSatisfy({ $0.forecast.limit != nil })
         {

@@ -42,7 +42,7 @@ struct RunCalendar: Equatable, Sendable {
     /// The first run from `sequence` on that later runs must wait for.
     ///
     /// Closed, skipped and collected runs don't count, nor do started ones if overlap is allowed.
-    /// Those can't be skipped any more, so no later skip can include the run returned.
+    /// None of them can begin a new `RunSkip` that would cover the returned run.
     func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
         -> UInt64
     {

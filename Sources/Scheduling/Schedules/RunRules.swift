@@ -140,7 +140,7 @@ struct RunRules {
         .skip(RunSkip(why, count: min(count, gap(from: run) ?? count)))
     }
 
-    /// How many runs a skip may cover before it meets one that has a record or was collected.
+    /// How many runs can be skipped from `run` on, until one that has a record or was collected.
     ///
     /// Such a later run exists only if two nodes accepted the schedule, with different starts.
     private func gap(from run: TaskRecord) -> UInt64? {

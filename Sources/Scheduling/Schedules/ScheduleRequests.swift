@@ -28,7 +28,7 @@ struct ScheduleRequests: Sendable {
     private static let clockWait: Duration = .seconds(5)
 
     private var held: [Held] = []
-    /// The agreed time for each request that was just released.
+    /// The agreed time for each request whose wait for clock agreement has just ended.
     private var released: [RequestID: WallTime] = [:]
 
     var isEmpty: Bool { held.isEmpty }

@@ -8,9 +8,9 @@ package enum ScheduleRequest: Sendable {
     case add(TaskSpec, id: TaskID?, ack: AckLevel, zone: ZoneRules)
     /// Start no more runs for now; answered by `accepted` once that is on this node's disk.
     case pause(TaskID)
-    /// Start the runs that are due from now on; answered like `pause`.
+    /// Start the runs that are due from now on; answered once the change is on this node's disk.
     case resume(TaskID)
-    /// End a schedule; runs that have begun go on. Answered like `pause`.
+    /// End a schedule, but not its started runs; answered once the change is on this node's disk.
     case remove(TaskID)
     /// Submit an extra run; answered like `NodeRequest.submit`.
     case runNow(TaskID, id: TaskID?, ack: AckLevel)

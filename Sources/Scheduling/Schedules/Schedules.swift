@@ -82,7 +82,7 @@ package struct Schedules: Sendable {
         return zones.loaded(zone, rules, at: now)
     }
 
-    /// The agreed time has reached the alarm.
+    /// Queues the schedules that are due by `time`, which most nodes' clocks have passed.
     package mutating func alarmRang(reached time: WallTime) -> [Action] {
         for id in alarms.filter({ $0.value <= time }).keys.sorted() {
             alarms[id] = nil
@@ -91,7 +91,7 @@ package struct Schedules: Sendable {
         return [alarm]
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer, unless it is obsolete.
     mutating func expired(_ timer: Timer, _ table: TaskTable, at now: Instant) -> [Action] {
         switch timer {
         case .wake: break
@@ -214,7 +214,7 @@ package struct Schedules: Sendable {
             context)
     }
 
-    /// A batch of run dots that the table has collected and the lock has not.
+    /// The dots of a batch of runs that are collected in the table, but not yet in the lock.
     ///
     /// Skipped runs have no lock entry, so without this they would leave gaps in the lock's set of
     /// collected dots.

@@ -98,6 +98,6 @@ extension TaskSpec {
 }
 
 extension ScheduleSpec {
-    /// The shortest start deadline, as a run is a few seconds late if its first node is down.
+    /// The shortest start deadline; a run is a few seconds late if its first-choice node is down.
     fileprivate static let deadlineMin: Duration = .seconds(10)
 }

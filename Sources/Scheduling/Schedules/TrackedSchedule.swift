@@ -12,7 +12,7 @@ struct TrackedSchedule: Sendable {
     /// What one step asks of the node.
     struct Step {
         var actions: [Action] = []
-        /// The next step by the monotonic clock; `alarm` is the next by the agreed time.
+        /// When the next step is due by the monotonic clock; `alarm` uses the agreed time of day.
         var deadline: Instant?
         var alarm: WallTime?
 
@@ -21,7 +21,7 @@ struct TrackedSchedule: Sendable {
         }
     }
 
-    /// The extra delay per rank in the ring; each rank has twice the nodes of the one before.
+    /// How much longer each rank of backup nodes waits to act; ranks double in size.
     private static let backupDelay: Duration = .seconds(1)
     /// How long a manual run waits if overlap is forbidden, so that nodes see competing runs.
     static let manualRunDelay: Duration = .seconds(2)
@@ -29,7 +29,7 @@ struct TrackedSchedule: Sendable {
     let calendar: RunCalendar
     /// The sequence number of the first run that later runs must wait for.
     private(set) var next: UInt64
-    /// The run to write or the schedule to close, and since when that is due.
+    /// The run that needs a record, or the schedule that needs closing, and since when.
     private var needed: (task: TaskID, since: Instant)?
     private var closeRetry = RetryTimer()
     /// Until when each queued manual run is held back.
@@ -61,7 +61,7 @@ struct TrackedSchedule: Sendable {
         let isOverlapAllowed =
             rules.policy.overlap == .allow || context.mutation.isOn(.startsOverlappingRuns)
         next = calendar.firstUnsettled(from: next, isOverlapAllowed: isOverlapAllowed, rules.table)
-        // Wait for the time zone: a repeated hour's runs may come first, even if only to be closed.
+        // Wait for the time zone: runs of a repeated DST hour may be next, if only to be closed.
         guard rules.policy.repeatsAfter == nil || !rules.awaitsZone else { return step }
         if let run = rules.nextRun(from: next, isOverlapAllowed: isOverlapAllowed),
             !(rules.isRemoved && context.mutation.isOn(.removesScheduleOnFlag))
@@ -131,7 +131,7 @@ struct TrackedSchedule: Sendable {
         step.deadline.bringForward(to: closeRetry.due)
     }
 
-    /// Whether this node's turn has come; if not, sets a wake-up.
+    /// Whether it is this node's turn to write or close `task`; if not, sets a wake-up.
     private mutating func isTurn(for task: TaskID, _ context: ScheduleContext, _ step: inout Step)
         -> Bool
     {

@@ -85,7 +85,7 @@ struct ClaimDelays {
         Self.closeWait * (1 + Int(stealer.lag(for: task)))
     }
 
-    /// How long not to ask for a task that waits for its absent holder; zero for any other task.
+    /// The delay before asking for a task that waits for its absent holder; zero for other tasks.
     func absenceDelay(
         of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
         _ stealer: Stealer

@@ -15,7 +15,7 @@ struct DataDelay {
 
     /// An estimate of what the node would have to fetch, without small trees and images.
     private let missingBytes: Double
-    /// The tree of which most is missing, and how long that would take to fetch.
+    /// The tree with the most missing bytes, and the time to fetch them.
     private(set) var largest: (tree: FileTree, fetchTime: Duration)?
 
     /// Adds up the missing data; `imageBytes` is the image's size if the node lacks it.

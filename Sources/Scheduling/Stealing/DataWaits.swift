@@ -6,16 +6,15 @@ import Table
 
 /// Prolongs a `DataDelay` while the nodes with the data can start a task before a fetch would end.
 ///
-/// The forecast uses only the task table. A node has the data if the task says so, or if it has run a
-/// task with that data. Each task that it runs now frees its room after the usual run time of such
-/// tasks; one that has outlasted that, or is the first, is expected to run as long again as it has.
-/// Source: decision 119.
+/// The forecast uses only the task table. A node has the data if the task's spec lists it, or if it
+/// has run a task with that data. A running task is expected to take the average run time; if it is
+/// overdue, or there is no average, twice its time so far. Source: decision 119.
 package struct DataWaits: Sendable {
     /// What is known about the tasks that use one tree, or similar versions of it.
     private struct History: Sendable {
-        /// The nodes that have run such tasks, the latest last.
+        /// The nodes that have run tasks with this tree, the most recent last.
         var nodes: [NodeID] = []
-        /// A moving average of their run times.
+        /// A moving average of the run times of tasks with this tree.
         var runTime: Duration?
         var lastUse: Instant
     }
@@ -23,15 +22,15 @@ package struct DataWaits: Sendable {
     private struct Wait: Sendable {
         let tree: BlobDigest
         let family: UInt32
-        /// When a fetch would have ended.
+        /// When this node would have had the data, had it fetched instead of waiting.
         let end: Instant
-        /// Whether this node has no room for the tree, so that any node with it is a better place.
+        /// Whether the tree does not fit on this node's disk, so any node that has it is better.
         var lacksRoom = false
         /// Whether the task is no longer held back; an array must not begin a second wait.
         var isOver = false
     }
 
-    /// The room that a task on a node with the data will free, and in how long.
+    /// The resources that a node with the data will have free, and the time until then.
     private typealias Opening = (resources: Resources, time: Duration)
 
     private let policy: StealPolicy
@@ -44,10 +43,10 @@ package struct DataWaits: Sendable {
     /// How long one renewal holds a task back; a wait that is not renewed ends by itself.
     static let renewal: Duration = .seconds(2)
     private static let reviewInterval: Duration = .seconds(1)
-    /// How many tasks wait at once; further ones get only the short delay.
+    /// The most tasks whose delay for missing data is prolonged; others wait only a few seconds.
     private static let waitsMax = 1_024
     private static let historiesMax = 256
-    /// How many nodes a history has.
+    /// The most nodes that are remembered as having run tasks with one tree.
     private static let nodesMax = 32
 
     init(policy: StealPolicy) { self.policy = policy }
@@ -83,7 +82,7 @@ package struct DataWaits: Sendable {
         histories[oldest.key] = nil
     }
 
-    /// Begins the wait of a task or an array, unless it has had one; ranks get none.
+    /// Starts leaving a task or array to nodes with its data; only once, and never for ranks.
     mutating func begin(_ task: TaskID, _ spec: TaskSpec, _ delay: DataDelay, at now: Instant) {
         guard let (tree, fetchTime) = delay.largest, !spec.spansNodes, waits[task] == nil,
             waits.count < Self.waitsMax, case let length = min(fetchTime, policy.dataDelayMax),
@@ -94,7 +93,7 @@ package struct DataWaits: Sendable {
         nextReview = nextReview ?? now + Self.reviewInterval
     }
 
-    /// Begins the longest wait, for a data set that does not fit on this node.
+    /// Delays a task for the maximum time, because its data set does not fit on this node.
     mutating func begin(
         _ task: TaskID, _ spec: TaskSpec, lackingRoomFor tree: FileTree, at now: Instant
     ) {
@@ -111,7 +110,7 @@ package struct DataWaits: Sendable {
     /// Forgets a task that has been claimed or has ended.
     mutating func forget(_ task: TaskID) { if !waits.isEmpty { waits[task] = nil } }
 
-    /// Ends the waits that are not worth it; returns the tasks and arrays to hold back for a `renewal`.
+    /// Ends the waits that no longer beat a fetch; returns the tasks and arrays to delay further.
     mutating func review(
         _ holders: HolderIndex, _ arrays: TaskArrays, _ content: ContentService, _ table: TaskTable,
         _ membership: Membership, wall: WallTime, at now: Instant
@@ -147,7 +146,7 @@ package struct DataWaits: Sendable {
         return held
     }
 
-    /// How many tasks like this one can start in some openings before a wait ends.
+    /// How many tasks with this spec the nodes with the data can start before `wait` ends.
     private func startCount(
         of spec: TaskSpec, _ wait: Wait, in openings: [Opening], at now: Instant
     )
@@ -177,7 +176,7 @@ package struct DataWaits: Sendable {
         (spec.uploads + spec.dataTrees).filter(isLarge).map { Self.family(of: $0, in: spec) }
     }
 
-    /// A number that most versions of a tree share.
+    /// A similarity hash of a tree, which is equal for most versions of it.
     private static func family(of tree: FileTree, in spec: TaskSpec) -> UInt32 {
         spec.sketches.first { $0.tree == tree.digest }?.samples.first
             ?? tree.digest.bytes.prefix(4).reduce(0) { $0 << 8 | UInt32($1) }

@@ -4,7 +4,7 @@ import Table
 /// A node's free capacity, from reservations, measured use and the machine's reports.
 struct FreeResources: Sendable {
     var capacity: Resources
-    /// How many of the node's GPUs other programs have filled.
+    /// How many of the node's GPUs are occupied by programs outside Magpie.
     var busyGPUCount: UInt32 = 0
     /// What the node's tasks use beyond their reservations.
     var overuse = Overuse()
@@ -14,7 +14,7 @@ struct FreeResources: Sendable {
     private(set) var pressure: MachinePressure?
     /// How many pressure reports have arrived.
     private(set) var reportCount = 0
-    /// For each recent report, the memory for tasks: what was available plus what tasks had taken.
+    /// For each recent pressure report, the available memory plus the memory that tasks held.
     private var memoryForTasks: [UInt64] = []
     /// The bytes reserved since the last pressure report and not yet released.
     private var newlyReservedBytes: UInt64 = 0
@@ -23,7 +23,8 @@ struct FreeResources: Sendable {
     /// The backoffs since the node last created a container.
     private var backoffCount = 0
 
-    /// A penalty for any unmeasured or outside load, so one busy core outweighs the rank delay.
+    /// The load added if tasks are unmeasured or outside programs run, so that even one busy core
+    /// delays a claim by more than one stealing rank does.
     private static let loadStep = 0.25
 
     init(capacity: Resources) {
@@ -105,7 +106,7 @@ struct FreeResources: Sendable {
         return room
     }
 
-    /// The free capacity if the node's tasks took `taken`.
+    /// The capacity that is free if the node's tasks occupy `taken`.
     func room(beside taken: Resources) -> Resources {
         var room = capacity.left(after: taken)
         if busyGPUCount > 0 {
@@ -121,7 +122,7 @@ struct FreeResources: Sendable {
 
 /// A machine's free memory and disk space, counting programs outside Magpie too.
 package struct MachinePressure: Hashable, Sendable {
-    /// Memory that can still be had without swapping, in bytes.
+    /// The memory available without swapping, in bytes.
     package var memoryAvailableBytes: UInt64
     /// Whether the data directory's disk is short of bytes or inodes, or is not writable.
     package var isDiskFull: Bool

@@ -32,7 +32,7 @@ package struct Patience {
         isLastAttempt ? limit : min(max(work, .zero), limit)
     }
 
-    /// As the leader, drops claims whose patience is over, unless no other node has room.
+    /// On the leader, drops claims whose patience is over, unless no other node has room.
     package func drops(
         _ lock: LockNode, _ arrays: TaskArrays, _ holders: HolderIndex, mutation: NodeMutation?,
         at now: Instant
@@ -113,12 +113,12 @@ package struct Patience {
         spec.onPartition == .pause || spec.onPartition == .rerun && spec.restart != .never
     }
 
-    /// Whether the attempt is pointless: its task is canceled or closed, or rank 0 has moved on.
+    /// Whether the attempt is pointless: its task is canceled or closed, or its rank 0 has ended.
     private func isVain(_ record: TaskRecord, _ token: FencingToken, of task: TaskRecord) -> Bool {
         task.isCancelRequested || task.outcome != nil || record.hasOutlived(task, under: token)
     }
 
-    /// Whether the other members could run the task, now or when they are back or resumed.
+    /// Whether other nodes could run the task, now or once they reconnect or are resumed.
     private func mayMove(_ spec: TaskSpec, from node: NodeID) -> Bool {
         let others = membership.members.lazy.filter { member in
             var metadata = member.metadata

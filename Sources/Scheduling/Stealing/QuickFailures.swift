@@ -48,7 +48,7 @@ package struct QuickFailures: Sendable {
         var attempts: [Int: Attempt] = [:]
         /// The longest run among this node's quick failures.
         var failureTime = Duration.zero
-        /// This node and its GPUs, if they have `streakMin` quick failures in a row.
+        /// Which of this node and its GPUs have had `streakMin` quick failures in a row.
         var suspects: Set<Place> = []
     }
 
@@ -59,7 +59,7 @@ package struct QuickFailures: Sendable {
     /// The first backoff, which doubles up to `doublingsMax` times.
     package static let backoffMin: Duration = .seconds(60)
     private static let doublingsMax = 10
-    /// How long after a success a node or GPU still counts as working, between two members.
+    /// How long a node or GPU still counts as working after an array member succeeded on it.
     package static let gapMax: Duration = .seconds(5)
     /// How often an array member that was held back is reconsidered.
     static let lookInterval: Duration = .milliseconds(250)
@@ -173,7 +173,7 @@ package struct QuickFailures: Sendable {
             let isOver = history.streaks[place]?.backoffEnd ?? now <= now
             switch place {
             case .ownGPU(let name): if !isOver { allowance.avoidedGPUs.insert(name) }
-            // After a backoff, one member probes whether the node has recovered.
+            // After a backoff, run one array member to test whether the node has recovered.
             case .node:
                 if !hasWorkingGPU {
                     allowance.memberCount = isOver && !running.contains { $0.node == node } ? 1 : 0
@@ -185,7 +185,7 @@ package struct QuickFailures: Sendable {
 }
 
 extension QuickFailures.Allowance {
-    /// Whether a member may be claimed after the tasks that the round has chosen so far.
+    /// Whether an array member may be claimed in addition to the tasks chosen in this round.
     func admits(_ member: TaskSpec, after chosen: [TaskSpec], freeGPUs: [Device]) -> Bool {
         let wanted = (chosen + [member]).reduce(0) {
             $0 + Int($1.resources.counts[ResourceCounts.gpu])

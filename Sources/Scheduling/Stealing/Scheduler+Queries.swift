@@ -12,7 +12,7 @@ extension Scheduler {
             && (systemFiles.missing(for: spec) == [] || mutation.isOn(.ignoresSystemFiles))
     }
 
-    /// Whether this node can run a task, and has not left it to nodes that may have its volumes.
+    /// Whether this node can run a task, and is not deferring to peers that may have its volumes.
     func mayClaim(_ record: TaskRecord, _ membership: Membership) -> Bool {
         mayRun(record.spec) && !volumes.holdsBack(record, membership)
     }

@@ -71,7 +71,7 @@ package struct Scheduler: Sendable {
         return []
     }
 
-    /// Changes a candidate.
+    /// Postpones, withdraws or adds a candidate task, as `event` requests.
     package mutating func handle(_ event: Event, at now: Instant) {
         switch event {
         case .yielded(let task, let end): stealer.postpone(task, until: end)
@@ -111,7 +111,7 @@ package struct Scheduler: Sendable {
     /// Requests another round: a wait is over, or something else may allow a claim.
     package mutating func wake() { stealer.wake() }
 
-    /// When the next round is due without an event.
+    /// When the next scheduling round is due, even if no event occurs.
     var nextDeadline: Instant? {
         var next = stealer.nextPass
         next.bringForward(to: preemptor.nextDeadline)
@@ -407,8 +407,8 @@ package struct Scheduler: Sendable {
             return [.lock(.close(id.task, id.token, TaskOutcome(kind: .canceled)))]
         }
         if let failure { return [.lock(.close(id.task, id.token, failure))] }
-        // A close-only claim reserves nothing, but a newer row may have made its task runnable. So
-        // check eligibility, room and limits again.
+        // A claim made only to close a task reserves nothing, but a newer row may have made the
+        // task runnable. So check eligibility, room and limits again.
         let spec = record.spec
         var claim = Claim(id: id, session: session, spec: spec, count: count)
         claim.preemptionCount = record.preemptionCount(before: id.token)
@@ -475,7 +475,7 @@ package struct Scheduler: Sendable {
         ClaimDelays(node: node, voids: voids, membership: membership, now: now)
     }
 
-    /// Offers a node's tasks afresh, without the delays that they had.
+    /// Offers a node's tasks for stealing again, with their delays reset.
     private func requeueTasks(of holder: NodeID) -> [Action] {
         holders.tasks(of: holder).flatMap { [.scheduler(.withdrawn($0)), .reconsider($0)] }
     }

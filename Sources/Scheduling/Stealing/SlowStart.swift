@@ -35,9 +35,9 @@ struct SlowStart: Sendable {
         var since: Instant
         /// The memory that had to be free for the claim.
         let demandBytes: UInt64
-        /// What the node accounts for the task: the larger of reservation and use.
+        /// The resources counted for the task: the larger of its reservation and its use.
         var counted: Resources
-        /// When the task was last measured, or seen not to run yet.
+        /// When the task was last measured, or last found not to have started yet.
         var lastSeen: Instant
         var peakBytes: UInt64?
         var stage = Stage.unmeasured
@@ -47,7 +47,7 @@ struct SlowStart: Sendable {
         var entries: [TaskID: Entry] = [:]
         /// How many unmeasured tasks may start without counting as a core each.
         var credit = 0
-        /// Whether a task had to wait.
+        /// Whether slow start has delayed a task of this group.
         ///
         /// Until then, plain tasks earn no `credit`, so that a small batch spreads over the nodes.
         var wasHeld = false
@@ -55,7 +55,7 @@ struct SlowStart: Sendable {
         var memberBytes: UInt64 = 0
         var lastClaim: Instant
 
-        /// The number of unmeasured tasks, and their assumed CPU beyond what is accounted.
+        /// The number of unmeasured tasks, and the CPU assumed for them beyond what is counted.
         func weight(withSlow: Bool = false) -> (count: Int, cpuMillis: Int) {
             var (count, sum) = (0, 0)
             for entry in entries.values
@@ -86,16 +86,16 @@ struct SlowStart: Sendable {
     static let growthTimeMax: Duration = .seconds(60)
     /// Memory growth below this between two measurements is noise.
     private static let growthBytesMin: UInt64 = 8 << 20
-    /// A light task uses at most a fifth of a core.
+    /// The most CPU that a task may use and count as light: a fifth of a core.
     private static let lightMillisMax: UInt32 = 200
 
-    /// The kinds that have tasks here, or had some within `silenceMax`.
+    /// The groups of similar tasks that run on this node, or did within `silenceMax`.
     private var groups: [Kind: Group] = [:]
     private var asked: [TaskID: Kind] = [:]
 
     // MARK: Events
 
-    /// The lock is asked for a task, or has granted it as `container`.
+    /// Starts tracking a task whose claim was requested, or was granted as `container`.
     mutating func add(
         _ task: TaskID, as container: ContainerID? = nil, _ spec: TaskSpec, demand: Resources,
         at now: Instant
@@ -114,7 +114,7 @@ struct SlowStart: Sendable {
         if let kind = asked.removeValue(forKey: task) { groups[kind]?.entries[task] = nil }
     }
 
-    /// A task was held back.
+    /// Records that slow start delayed a task with this spec.
     mutating func held(_ spec: TaskSpec) { groups[Kind(spec)]?.wasHeld = true }
 
     /// Records a task's use; it counts as measured once it is 1 s old and its memory is stable.
@@ -134,7 +134,7 @@ struct SlowStart: Sendable {
         }
     }
 
-    /// A task has ended; one that was too short to be measured is judged by its totals.
+    /// Records a task's end; if it was too short to be sampled, its total usage is used instead.
     mutating func released(_ task: Allocation, at now: Instant) {
         update(task, keeps: false) { group, entry in
             guard let started = task.started else { return }
@@ -179,7 +179,7 @@ struct SlowStart: Sendable {
     func hold(on spec: TaskSpec, demand: Resources, room: Resources, mayBePassed: Bool) -> Hold? {
         guard Self.applies(to: spec, demand) else { return nil }
         let own = groups[Kind(spec)] ?? Group(lastClaim: .zero)
-        // Ignore past peaks while no member runs here, or smaller tasks could starve the array.
+        // Ignore past peaks while none of the array runs here, or smaller tasks could starve it.
         let expected = max(demand.memoryBytes, own.entries.isEmpty ? 0 : own.memberBytes)
         if mayBePassed, expected > spec.resources.memoryBytes,
             !groups.values.reduce(Self.memory(expected), { $0 + $1.pendingMemory }).fits(
@@ -195,7 +195,9 @@ struct SlowStart: Sendable {
 
     // MARK: Helpers
 
-    /// Whether slow start applies: not to close-only claims, nor to head jobs, which mostly wait.
+    /// Whether slow start applies: only to single-node tasks that request no resources.
+    ///
+    /// Claims made only to close a task are exempt, and so are head jobs, which mostly wait.
     private static func applies(to spec: TaskSpec, _ demand: Resources) -> Bool {
         spec.unnamedLimits.contains([.cpu, .memory]) && demand != .zero && demand.counts.isEmpty
             && spec.kind.startsAlone && !spec.options.hasClient

@@ -11,7 +11,7 @@ package struct StealOffer: Hashable, Sendable {
     /// How many cores the node gives to tasks.
     var cores: Double
 
-    /// The node's rank: 0 for the first candidates.
+    /// The node's stealing rank for the task; rank 0 asks first.
     var rank: Int { Int(lag) }
 
     /// Makes an offer.
@@ -62,7 +62,7 @@ package struct StealPolicy: Sendable {
     package let name: String
     /// The longest extra wait of a node that lacks a task's data; 0…`dataDelayLimit`.
     package var dataDelayMax: Duration = .seconds(600)
-    /// The part of that wait which needs no evidence that a node with the data will be free.
+    /// How long a node that lacks a task's data waits without evidence that a peer will run it.
     package var blindDataDelayMax: Duration { min(dataDelayMax, .seconds(3)) }
     /// The rule that computes the wait.
     package var rule: any StealRule { holder.rule }

@@ -14,14 +14,14 @@ extension Stealer {
         var named: Set<TaskID> = []
         /// The queues from which the pass has chosen a chunk.
         var chunkLines: Set<Int> = []
-        /// How many more tasks the pass may claim just to close them.
+        /// How many more tasks this scan may claim only to close them.
         var closesLeft = Stealer.windowCount
         /// The room kept for multi-node tasks; ignored while room is kept for a single-node task.
         var withheld: Resources?
 
         /// The highest priority of a task that has room; `nil` if none has.
         var topPriority: Int32? { order.entries.map(\.priority).max() }
-        /// See `Contention.overdueAfter`.
+        /// The time after which every node with room has asked for a claimable task.
         var overdueAfter: Duration { contention.overdueAfter }
     }
 }

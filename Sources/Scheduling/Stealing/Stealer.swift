@@ -51,7 +51,7 @@ package struct Stealer: Sendable {
 
     mutating func resize(to capacity: Resources) { free.capacity = capacity }
 
-    /// Sets how many GPUs other programs have filled.
+    /// Sets how many GPUs are occupied by programs outside Magpie.
     mutating func withhold(gpuCount: Int) { free.busyGPUCount = UInt32(gpuCount) }
 
     /// Sets each submitter's allowance; call it before each pass.
@@ -132,7 +132,7 @@ package struct Stealer: Sendable {
         if kept?.task == task { kept = nil }
     }
 
-    /// Marks a task as a rank of a multi-node task, which passes skip.
+    /// Marks a task as a rank that a `RankPlan` schedules, so scheduling rounds skip it.
     mutating func markPlanned(_ task: TaskID) {
         queue.withLine(of: task) { $0.markPlanned(task) }
     }
@@ -414,7 +414,8 @@ package struct Stealer: Sendable {
         return passed
     }
 
-    /// The tasks that don't fit and that a multi-node task might overtake; rate-limited.
+    /// The waiting tasks of at least `priority` that don't fit, and so might be overtaken by a
+    /// multi-node task; rate-limited.
     mutating func passedTasks(byRankOf priority: Int32, lead: Duration, at now: Instant)
         -> [PassedTask]
     {
@@ -469,9 +470,10 @@ package struct Stealer: Sendable {
     /// Whether the node takes no tasks for a while, since it could not make a container.
     package var isBackingOff: Bool { free.backoffEnd != nil }
 
-    /// Starts a backoff after a failed container creation; returns its length, or `nil` if in one.
+    /// Backs off after a failed container creation; returns the length, or `nil` if already backing
+    /// off.
     ///
-    /// Otherwise the node would stay the least loaded, and claim and fail every queued task.
+    /// Without the backoff, the node would stay the least loaded, and claim and fail every task.
     mutating func couldNotMake(at now: Instant) -> Duration? {
         let backoff = free.backOff(at: now)
         if backoff != nil { isPassNeeded = true }

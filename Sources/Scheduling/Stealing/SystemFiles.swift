@@ -69,7 +69,7 @@ package struct SystemFiles: Sendable {
         return list.isEmpty ? [] : needs[list]?.missing
     }
 
-    /// The missing files of queued tasks, for gossip; the capped list takes from each task in turn.
+    /// The system files that queued tasks lack here, for gossip; capped, and filled round-robin.
     package var missingForQueued: [String] {
         let ranked = needs.values.filter { !$0.queued.isEmpty }
             .flatMap { ($0.missing ?? []).enumerated().map { ($0.offset, $0.element) } }

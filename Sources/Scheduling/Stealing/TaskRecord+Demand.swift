@@ -2,7 +2,7 @@ package import Gossip
 package import Model
 import Table
 
-/// A task that was killed to free memory waits for as much memory as it used then.
+/// The memory demand of a task that was killed to free memory: as much as it used then.
 ///
 /// With only its small reservation it would restart at once, beside the task that displaced it.
 extension TaskRecord {

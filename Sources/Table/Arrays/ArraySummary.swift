@@ -3,14 +3,14 @@ package import Model
 
 /// How a chunk ended, according to the lock.
 ///
-/// If a recovered lock closes a chunk a second time, the later case wins. So the concurrency limit
-/// never counts an ended chunk as running again.
+/// If a recovered lock closes a chunk a second time, the case listed later wins. So the concurrency
+/// limit never counts an ended chunk as running again.
 package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
     /// The chunk was closed because its array was stopped.
     case stopped
-    /// The chunk's node was lost, and it may not run again.
+    /// The chunk's node was lost, and the chunk is not allowed to run again.
     case lost
-    /// A member failed, or its container could not be started.
+    /// An array member failed, or the chunk's container could not be started.
     case failed
     /// All of the chunk's members succeeded.
     case complete
@@ -56,7 +56,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
         package var end: ChunkEnd
     }
 
-    /// The runs in rising order; adjacent chunks with the same end form one run.
+    /// The runs in rising order; adjacent chunks with the same outcome form one run.
     package private(set) var runs: [Run] = []
 
     /// The limit on `runs.count`; a merge that would exceed it is ignored.
@@ -78,7 +78,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
         return index < runs.count && runs[index].chunks.contains(number) ? runs[index].end : nil
     }
 
-    /// Adds one chunk's end; returns whether the summary has grown.
+    /// Records how one chunk ended; returns whether the summary changed.
     @discardableResult
     mutating func insert(_ number: Int, _ end: ChunkEnd) -> Bool {
         let index = firstRun(endingAtOrAfter: number)
@@ -86,13 +86,13 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
         return merge([Run(chunks: number...number, end: end)], into: near)
     }
 
-    /// Adds all ends of another summary; returns whether this one has grown.
+    /// Merges in another summary's chunk outcomes; returns whether this summary changed.
     @discardableResult
     mutating func join(_ other: ArraySummary) -> Bool {
         !other.isEmpty && merge(other.runs, into: runs.indices)
     }
 
-    /// The ends of the first `count` chunks.
+    /// The summary of only the first `count` chunks.
     func prefix(_ count: Int) -> ArraySummary {
         guard let last = runs.last, last.chunks.upperBound >= count else { return self }
         var prefix = ArraySummary()
@@ -111,7 +111,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
         return true
     }
 
-    /// Merges two lists of runs; where they overlap, the greater end wins.
+    /// Merges two lists of runs; where they overlap, the greater `ChunkEnd` wins.
     private static func merged(_ left: ArraySlice<Run>, _ right: ArraySlice<Run>) -> [Run] {
         var (left, right) = (left, right)
         var merged: [Run] = []

@@ -2,9 +2,9 @@ import Model
 
 /// The results of closed chunks that are not yet in their array's summary and result pages.
 struct ChunkFold {
-    /// How the chunks that are missing from the summary ended.
+    /// The outcomes of the chunks that the array's summary still lacks.
     private(set) var summary = ArraySummary()
-    /// The results that each page lacks, by position.
+    /// The chunk results that the result pages lack, by page number and position on the page.
     private(set) var pages: [Int: [Int: ChunkResult]] = [:]
     /// The chunks whose results are already fully in summary and pages.
     private(set) var held: [Int] = []

@@ -17,7 +17,7 @@ package struct ChunkResults: Sendable {
     }
 
     private let pages: [(number: Int, page: ResultPage)]
-    /// The chunks whose result is only in their rows.
+    /// The chunks whose results are in their table rows, but not yet on a result page.
     private let unpaged: [Chunk]
 
     /// Takes an array's results from its pages and rows.

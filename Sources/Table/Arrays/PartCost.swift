@@ -4,7 +4,7 @@ struct PartCost: Hashable, Sendable {
     var rows = 0
     /// Bytes in the lock's table.
     var lockSizeBytes = 0
-    /// Memory of result pages.
+    /// The memory that result pages use, in bytes.
     var pageSizeBytes = 0
     /// The stored results that the records refer to, which take disk space.
     var results = ResultTally()

@@ -9,7 +9,7 @@ struct PartIndex: Sendable {
         var id: TaskID
         var cost = PartCost(rows: 1)
         var isClosed = false
-        /// Whether the part is kept for as long as its array.
+        /// Whether the chunk's or page's record stays in the table for as long as its array does.
         var isKept = false
     }
 
@@ -22,8 +22,7 @@ struct PartIndex: Sendable {
         var kept = PartCost()
     }
 
-    /// The limit on an array's kept rows, above which a `KeptFolder` no longer prevents a chunk's
-    /// collection.
+    /// The most rows that an array retains; beyond it, even chunks with kept folders are collected.
     static let folderRowsMax = 4_096
 
     private var arrays: [TaskID: Parts] = [:]
@@ -31,10 +30,10 @@ struct PartIndex: Sendable {
     private var collectable: Set<TaskID> = []
     /// The arrays whose unfolded chunks may have been folded by the present event.
     private var unchecked: Set<TaskID> = []
-    /// For each missing array, when its parts began to wait for it.
+    /// For each array whose record is missing, since when its chunks or pages have waited for it.
     private var orphans: [TaskID: Instant] = [:]
     private(set) var total = PartCost()
-    /// The cost of the parts that are kept for as long as their arrays.
+    /// The storage cost of the chunks and pages that are kept for as long as their arrays.
     private(set) var kept = PartCost()
 
     // MARK: Changes of the table
@@ -75,7 +74,7 @@ struct PartIndex: Sendable {
         account(for: row, replacing: old, of: chunk.array)
     }
 
-    /// Forgets the part with this spec.
+    /// Forgets the chunk or result page with this spec.
     mutating func remove(_ spec: TaskSpec) {
         guard let array = spec.owningArray else { return }
         var old: Row?
@@ -143,7 +142,7 @@ struct PartIndex: Sendable {
 
     // MARK: Parts without their array
 
-    /// Notes that a part is in the table without its array's record.
+    /// Notes that a chunk or result page is in the table without its array's record.
     mutating func awaitArray(_ array: TaskID, from now: Instant) {
         if orphans[array] == nil { orphans[array] = now }
     }
@@ -157,7 +156,7 @@ struct PartIndex: Sendable {
 
     // MARK: Queries
 
-    /// Whether the table has no parts.
+    /// Whether the table has no chunks or result pages.
     var isEmpty: Bool { arrays.isEmpty }
 
     func id(of chunk: ChunkID) -> TaskID? { arrays[chunk.array]?.chunks[chunk.number]?.id }
@@ -191,7 +190,7 @@ struct PartIndex: Sendable {
     /// The numbers of an array's unfolded chunks in rising order.
     func unfolded(of array: TaskID) -> [Int] { arrays[array]?.unfolded.sorted() ?? [] }
 
-    /// The cost of the parts that are kept for as long as the array.
+    /// The storage cost of the chunks and pages that are kept for as long as the array.
     func kept(by array: TaskID) -> PartCost { arrays[array]?.kept ?? PartCost() }
 }
 

@@ -8,7 +8,7 @@ package import Model
 package struct PartNames: Hashable, Sendable {
     /// The array.
     package let array: TaskID
-    /// The origin shared by the submission dots of all parts.
+    /// The value that stands for the boot ID in the dots of all the array's chunks and pages.
     let origin: UInt64
 
     /// The most pages of one array.
@@ -50,7 +50,7 @@ package struct PartNames: Hashable, Sendable {
         Wide128(hashing: "magpie array part", array, sequence)
     }
 
-    /// Whether a submission is valid for an ID: a part must have its derived ID and dot.
+    /// Whether a submission is valid for an ID: a chunk or page must have its derived ID and dot.
     static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
         guard let array = submission.spec.owningArray else { return true }
         let names = PartNames(array: array)
@@ -65,7 +65,7 @@ package struct PartNames: Hashable, Sendable {
 }
 
 extension TaskID {
-    /// A version 8 UUID with the owner's timestamp, so that parts sort next to their owner.
+    /// A version 8 UUID with `owner`'s timestamp, so that a derived record sorts next to its owner.
     ///
     /// Source: RFC 9562, section 5.8.
     init(beside owner: TaskID, bits: Wide128) {

@@ -2,7 +2,7 @@ import Model
 
 /// Array-specific state, and the chunk and page records derived from an array's record.
 extension TaskRecord {
-    /// Where folded results are kept: an array has only a summary, a result page only a page.
+    /// Folded chunk results; an array's record uses only `summary`, a result page's only `page`.
     struct Folded: Hashable, Sendable {
         var summary = ArraySummary()
         var page = ResultPage()

@@ -7,7 +7,7 @@ extension TaskTable {
     ///
     /// The history may use 36 MiB; at 48 MiB the lock is full, which stops every task.
     static let lockSizeBytesForArraysMax = 40 << 20
-    /// At this many bytes in the lock, no further chunk starts until some are collected.
+    /// The lock's size in bytes at which no more chunks start until ended ones are collected.
     static let lockSizeBytesForChunksMax = 44 << 20
 
     /// A chunk's record, rebuilt if needed; `nil` if the chunk is unknown.
@@ -109,7 +109,7 @@ extension TaskTable {
         return nil
     }
 
-    /// The error for new arrays and multi-node tasks if `collected` has too many intervals.
+    /// The error for new arrays and multi-node tasks if the collected dots are too fragmented.
     package var intervalRefusal: String? {
         guard collected.intervalCount >= configuration.intervalsMax / 2 else { return nil }
         return "the cluster's record of removed tasks is half full, and the rest is reserved "
@@ -118,13 +118,13 @@ extension TaskTable {
 }
 
 extension TaskOutcome {
-    /// A canceled member's outcome; it is `failed`, as `canceled` would stop the whole array.
+    /// A canceled array member's outcome: `failed`, since `canceled` would stop the whole array.
     package init(canceledMember cause: String) {
         self.init(
             kind: .failed, exit: ExitStatus(code: 125),
             reason: OutcomeReason(.memberCanceled(cause)))
     }
 
-    /// The outcome of a member that a user has canceled individually.
+    /// The outcome of an array member that a user has canceled individually.
     package static let canceledMember = TaskOutcome(canceledMember: "on request")
 }

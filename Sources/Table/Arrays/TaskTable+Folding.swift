@@ -3,7 +3,7 @@ import Model
 
 /// Local writes to arrays: chunk rows, and folding their results into summary and pages.
 extension TaskTable {
-    /// A summary with at most this many runs is pushed whole, to make up for lost pushes.
+    /// The most ranges that a summary may have to be pushed whole, which repairs lost pushes.
     private static let wholeSummaryRunsMax = 64
 
     /// Writes an attempt of a chunk, and creates the chunk's row with it if there is none.

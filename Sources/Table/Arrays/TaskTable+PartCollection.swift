@@ -7,12 +7,12 @@ package import Model
 /// a checkpoint or may have a kept folder, whose files must stay. All other parts are collected
 /// with their array.
 extension TaskTable {
-    /// Whether an array was collected with all its parts.
+    /// Whether an array was collected with all its chunks and result pages.
     package func isCollected(array: TaskID) -> Bool {
         isCollected(PartNames(array: array).collectionMark)
     }
 
-    /// Drops the chunks whose results every peer has, and parts whose array never arrives.
+    /// Drops chunks whose results every peer has, and chunks and pages whose array never arrives.
     mutating func collectParts(stable: UInt64, _ io: inout TableIO) {
         foldRevisions.forget(upTo: stable)
         // Wait until all peers have the row: the lock frees the chunk's entry only when the leader
@@ -45,14 +45,14 @@ extension TaskTable {
         for chunk in dropped { remove(chunk, &io) }
     }
 
-    /// Marks all of an array's possible parts as collected, and drops their records.
+    /// Marks all of an array's possible chunks and pages as collected, and drops their records.
     mutating func dropParts(of array: TaskID, _ io: inout TableIO) {
         guard !configuration.mutation.isOn(.keepsPartsOfCollectedArrays) else { return }
         collect(PartNames.sequences, of: PartNames(array: array).origin)
         for part in partRows(of: array) { remove(part, &io) }
     }
 
-    /// Cleans up parts that waited for their array, once it has arrived or the wait timed out.
+    /// Cleans up chunks and pages that awaited their array, once it arrived or the wait timed out.
     private mutating func reviewOrphans(_ io: inout TableIO) {
         let wait = max(configuration.retention, TableConfiguration.stallWait)
         let arrays = parts.takeAwaited { [tasks] id, since in

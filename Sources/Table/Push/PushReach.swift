@@ -6,7 +6,7 @@ enum PushReach: Hashable, Sendable {
     case none
     /// The receiver forwards new changes to random peers, for at most this many hops.
     case rumour(hops: UInt8)
-    /// The receiver forwards the whole push to this span, and new changes to random peers.
+    /// The receiver relays the push to this range of node IDs, and new changes to random peers.
     case span(PushSpan)
 
     /// The hops left for forwarding new changes to random peers; `nil` for none.
@@ -36,10 +36,10 @@ package struct PushSpan: Hashable, Sendable {
     package struct Part: Hashable, Sendable {
         /// The node that receives the push and forwards it to the rest of the part.
         package var head: NodeID
-        /// All nodes of the part, including the head.
+        /// The subrange's node IDs, including its relay node.
         package var span: PushSpan
 
-        /// Whether the head is the part's only node.
+        /// Whether the relay node is the only node in the subrange.
         package var isLeaf: Bool { span.lower == span.upper }
     }
 

@@ -6,7 +6,7 @@ struct TableOutbox: Sendable {
     struct Lane: Sendable {
         private(set) var deltas: [TaskID: TaskDelta] = [:]
         private var order: [TaskID] = []
-        /// How many more hops the lane's rumours travel.
+        /// How many more hops these changes are forwarded.
         private(set) var hops: UInt8 = 0
 
         /// The lane's tasks, in the order in which they were changed.
@@ -43,7 +43,7 @@ struct TableOutbox: Sendable {
     }
 }
 
-/// A submission of this node that may still lack copies.
+/// A task submitted to this node that may not yet be stored on enough disks.
 struct TableSubmission: Sendable {
     var wantedCopies: Int
     var isOnOwnDisk = false
@@ -51,7 +51,7 @@ struct TableSubmission: Sendable {
     var holders: Set<NodeID> = []
     /// How many resend checks have found too few copies.
     var looks = 0
-    /// The number of the check that resends the submission.
+    /// The number of the periodic check at which the submission is next resent.
     ///
     /// Check 1 is skipped: it comes too soon after the original push.
     private(set) var nextPush = 2

@@ -110,7 +110,7 @@ struct TablePush: Sendable {
         nextResend = nextResend ?? io.now + io.configuration.resendInterval
     }
 
-    /// The new tasks that need more acks than a broadcast yields: only its first hop sends any.
+    /// The new tasks that need more acks than a broadcast yields, as only direct receivers ack.
     private func needingMoreThanHeads(in deltas: [TaskDelta]) -> [TaskID] {
         deltas.filter { delta in
             let wanted = submissions[delta.id]?.wantedCopies ?? 0
@@ -224,7 +224,7 @@ struct TablePush: Sendable {
         if submissions.isEmpty { acks = [:] }
     }
 
-    /// Stops seeking copies, unless the local disk write is still pending.
+    /// Stops resending a submission to peers, unless the local disk write is still pending.
     private mutating func giveUpCopies(
         of id: TaskID, _ submission: TableSubmission, _ io: inout TableIO
     ) {

@@ -103,7 +103,7 @@ extension TaskTable {
         }
     }
 
-    /// Whether a record is a rank that is retained because its task still shows its results.
+    /// Whether a record is a rank whose task is still in the table, and so needs its results.
     func isKeptForTask(_ record: TaskRecord) -> Bool {
         record.spec.owningTask.map { tasks[$0] != nil } ?? false
     }

@@ -48,7 +48,7 @@ package struct AttemptRow: Hashable, Sendable {
     package var token: FencingToken
     /// The attempt's progress.
     package var phase: Phase
-    /// Which timestamps are set, as a mask of `Part` bits.
+    /// Which timestamps are set, as a bit mask.
     private var times: UInt8 = 0
     /// The session that made the claim.
     package var session: SessionID
@@ -88,7 +88,7 @@ package struct AttemptRow: Hashable, Sendable {
         get { remarks?.content.unknownTail ?? [] }
         set { remark { $0.unknownTail = newValue } }
     }
-    // Not optionals: those would double the size, in hundreds of thousands of rows.
+    // The timestamps are not optionals, which would double their size in each of very many rows.
     private var claimedMilliseconds: Int64 = 0
     private var startedMilliseconds: Int64 = 0
     private var endedMilliseconds: Int64 = 0
@@ -210,7 +210,7 @@ extension AttemptRow {
 }
 
 extension AttemptRow.Remarks {
-    /// What the remarks add to the fingerprint of their row.
+    /// The contribution of these rarely set fields to their row's fingerprint.
     fileprivate var print: UInt64 {
         var sum: UInt64 = 0
         if !reason.isEmpty { sum &+= Fingerprint.part(10, Fingerprint.of(reason.bytes)) }
@@ -305,10 +305,10 @@ extension AttemptRow: WireCodable {
         guard parts == self.parts else { throw .notCanonical }
     }
 
-    /// The tag of the usage field, which starts the tail; older versions preserve it.
+    /// The tag of the usage field; it starts a row's trailing bytes, which older versions preserve.
     private static let usageTag: UInt64 = 1
 
-    /// Splits the usage field off a tail; usage in a newer format stays in the tail.
+    /// Splits resource usage off a row's trailing bytes; usage in a newer format is left in them.
     private static func tail(_ bytes: [UInt8]) -> (ResourceUsage?, [UInt8]) {
         var reader = ByteReader(bytes)
         guard (try? reader.varint()) == usageTag,

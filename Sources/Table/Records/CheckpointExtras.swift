@@ -17,7 +17,7 @@ package struct CheckpointExtras: Hashable, Sendable {
     }
 
     private(set) var remark: Remark?
-    /// Newest first.
+    /// The checkpoints that no attempt resumes from automatically, newest first.
     private(set) var setAside: [SetAsideCheckpoint] = []
 
     /// Makes a value with one update, for merging.
@@ -118,7 +118,7 @@ extension TaskRecord {
     /// The checkpoints that no attempt resumes from automatically, newest first.
     package var setAside: [SetAsideCheckpoint] { content.checkpointExtras?.content.setAside ?? [] }
 
-    /// The latest remark, until a later attempt has recorded a checkpoint.
+    /// The latest notice about a checkpoint; `nil` once a later attempt has recorded a checkpoint.
     package var checkpointRemark: CheckpointRemark? {
         guard let latest = content.checkpointExtras?.content.remark,
             knownCheckpoints.checkpoints.first?.token ?? .zero <= latest.token

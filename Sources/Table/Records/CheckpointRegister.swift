@@ -5,7 +5,7 @@ package import Model
 /// Stored in the record because attempt rows are merged whole: in a row, a checkpoint could be
 /// replaced by an older one, or vanish with the row of a lost node.
 package struct CheckpointRegister: Hashable, Sendable {
-    /// Records that a try to take a checkpoint stored nothing.
+    /// A record that taking a checkpoint was tried, but stored nothing.
     package struct Note: Hashable, Sendable {
         /// The attempt that the note is about.
         package var token: FencingToken
@@ -34,7 +34,7 @@ package struct CheckpointRegister: Hashable, Sendable {
     /// How many checkpoints are kept.
     package static let countMax = 2
 
-    /// Newest first.
+    /// The stored checkpoints, newest first.
     package private(set) var checkpoints: [Checkpoint] = []
     /// The newest note about a checkpoint that was not stored.
     package private(set) var note: Note?
@@ -45,13 +45,13 @@ package struct CheckpointRegister: Hashable, Sendable {
         self.note = note
     }
 
-    /// Why the last try failed, unless a later one has succeeded.
+    /// Why the latest try to take a checkpoint failed; `nil` if a later one has succeeded.
     package var warning: CheckpointFailure? {
         guard let note, let newest = checkpoints.first else { return note?.failure }
         return (newest.token, newest.sequence) < (note.token, note.sequence) ? note.failure : nil
     }
 
-    /// The highest sequence that an attempt is known to have used.
+    /// The highest checkpoint sequence number that an attempt is known to have used.
     package func lastSequence(of token: FencingToken) -> UInt64? {
         let used = checkpoints.filter { $0.token == token }.map(\.sequence)
         return (used + (note.map { $0.token == token ? [$0.sequence] : [] } ?? [])).max()
@@ -94,7 +94,7 @@ extension CheckpointRegister: WireCodable {
 }
 
 extension TaskRecord {
-    /// The checkpoint register, plus checkpoints that so far only attempts' results mention.
+    /// The checkpoint register, plus checkpoints that so far appear only in attempts' results.
     package var knownCheckpoints: CheckpointRegister {
         guard let settings = spec.checkpoint else { return CheckpointRegister() }
         var register = content.checkpoints?.content ?? CheckpointRegister()

@@ -11,7 +11,7 @@ struct DotList: Sendable {
     private var others: [Dot] = []
     private var length: UInt8 = 0
     private var inlineCount: UInt8 = 0
-    /// Bit mask of the inline dots that have the second origin.
+    /// A bit mask of the inline dots that use the second of the two stored boot IDs.
     private var seconds: UInt8 = 0
 
     /// The most dots in a list.

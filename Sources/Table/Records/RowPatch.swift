@@ -8,7 +8,7 @@ import Model
 struct RowPatch: Hashable, Sendable {
     /// What the patch is applied to.
     enum Base: Hashable, Sendable {
-        /// The existing row with this `HeldRow.mark`.
+        /// The existing row with this short fingerprint (`HeldRow.mark`).
         case row(UInt32)
         /// A new attempt; a `nil` node means the sender of the patch.
         case new(AttemptRow.Key, node: NodeID?, count: AttemptCount)
@@ -20,14 +20,14 @@ struct RowPatch: Hashable, Sendable {
     var isNew: Bool {
         if case .new = base { true } else { false }
     }
-    /// The changed fields; `nil` means unchanged.
+    /// The new exit status; `nil` means unchanged, as in the other optional fields.
     var exit: ExitStatus?
     var reason: OutcomeReason?
     /// The claim time in milliseconds; set only for a new attempt.
     var claimed: Int64?
-    /// Milliseconds since the claim, or since the epoch if there is no claim time.
+    /// The start time, in milliseconds since the claim, or since the epoch without a claim time.
     var started: Int64?
-    /// Milliseconds since the start or, without one, since the claim or the epoch.
+    /// The end time, in milliseconds since the start, or else since the claim or the epoch.
     var ended: Int64?
     var usage: ResourceUsage?
 

@@ -10,7 +10,7 @@ struct TaskDelta: Hashable, Sendable {
     var boxedSubmission: Box<TaskRecord.Submission>?
     var isCancelRequested = false
     var rows: [AttemptRow] = []
-    /// Diffs against rows that peers have, sent in place of the rows with the same key.
+    /// Diffs against attempt rows that peers already have; each is sent instead of its full row.
     var patches: [AttemptRow.Key: RowPatch] = [:]
     /// Received patches that are not yet matched to their rows.
     var unplaced: [RowPatch] = []
@@ -32,7 +32,7 @@ struct TaskDelta: Hashable, Sendable {
         self.dots = dots
     }
 
-    /// The whole of a record.
+    /// Makes a delta that contains the whole record.
     init(_ record: TaskRecord) {
         id = record.id
         boxedSubmission = record.content.submission

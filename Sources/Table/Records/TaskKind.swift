@@ -15,12 +15,12 @@ package struct TaskKind: Sendable {
     package var isQueued = true
     /// Whether the task can start without waiting for other nodes.
     package var startsAlone = true
-    /// Whether the result is merged into the owner and the record dropped, bypassing the history.
+    /// Whether the record is dropped once its array has its result, instead of kept as history.
     package var isFolded = false
     /// Whether the task itself, not its owner, counts against limits and records checkpoints.
     package var standsForItself = true
 
-    /// The owner, if it handles limits and checkpoints for this record.
+    /// The other task or array that handles this record's limits and checkpoints, if any.
     package var principal: TaskID? { standsForItself ? nil : owner }
 }
 

@@ -6,7 +6,7 @@ extension TaskRecord {
     struct Taken {
         /// Whether the delta patches a missing row, and so was not merged at all.
         var isUnplaced = false
-        /// Whether the content has grown.
+        /// Whether the merge changed the record's content.
         var hasGrown = false
         /// Dots added to the record.
         var newDots = DotList()

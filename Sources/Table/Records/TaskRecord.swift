@@ -38,7 +38,7 @@ package struct TaskRecord: Sendable {
         var lockSizeBytes: Int { PartCost.lockEntrySizeBytes + outcome.reason.bytes.count }
     }
 
-    /// The attempts that a record shows.
+    /// A record's attempt rows: the 16 with the highest tokens.
     typealias Rows = TopMap<16, HeldRow>
 
     /// Rarely set fields, boxed so that they cost other records only one word.
@@ -159,7 +159,7 @@ package struct TaskRecord: Sendable {
 
     /// Copy-on-write storage: mutated only while uniquely referenced.
     private final class Storage: @unchecked Sendable {
-        // Access to the owning record is already exclusive.
+        // The fields; exclusivity checks are off, as access to the record is already exclusive.
         @exclusivity(unchecked) var content: Content
 
         init(_ content: Content) {

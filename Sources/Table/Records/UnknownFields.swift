@@ -12,7 +12,7 @@ struct UnknownFields: Lattice, Hashable, Sendable {
         var content: [UInt8]
     }
 
-    /// In rising order of their tags.
+    /// The unknown fields, in rising order of their tags.
     private(set) var fields: [Field] = []
 
     /// How many unknown fields a record keeps: those with the lowest tags.

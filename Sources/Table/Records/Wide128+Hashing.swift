@@ -2,7 +2,7 @@ import Gossip
 import Model
 
 extension Wide128 {
-    /// Derives the bits of an ID or an origin from a parent's ID and a number, with BLAKE2b.
+    /// Derives a task ID's or boot ID's bits from a parent's ID and a number, with BLAKE2b.
     init(hashing purpose: String, _ parent: TaskID, _ number: UInt64) {
         var message = ByteWriter(reservingBytes: 48)
         message.raw(purpose.utf8)

@@ -14,11 +14,11 @@ struct PeerKnowledge: Sendable {
 
     /// The peer has all changes up to this local revision.
     private(set) var revision: UInt64 = 0
-    /// The peer's revision for each bucket of dots; empty until a partial comparison.
+    /// Per bucket of dots, the local revision that the peer has; empty until a partial comparison.
     private var buckets: [UInt64] = []
     private var beginnings: [Int: Beginning] = [:]
 
-    /// A lagging peer's persisted context, and since when it is unchanged.
+    /// A lagging peer's persisted causal context, and since when it is unchanged.
     private struct Lag {
         var context: UInt64
         var since: Instant

@@ -42,7 +42,7 @@ struct TableHandover: Sendable {
             guard record.takesResults else {
                 return record.content.close != nil || record.revision <= known
             }
-            // Results keep arriving, so require only the changes from before the handover.
+            // Arrays and result pages keep changing, so require only changes before the handover.
             return min(record.revision, revision) <= known
         }
         self.known = known

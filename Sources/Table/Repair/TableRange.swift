@@ -3,7 +3,7 @@ package import Model
 /// A range of task IDs with a summary of a node's records in it, to find differences.
 ///
 /// Source: Meyer, "Range-Based Set Reconciliation" (2023): ranges whose fingerprints differ are
-/// divided until they are short, then listed.
+/// divided until they are short enough to list their records.
 package struct TableRange: Hashable, Sendable {
     /// What the sender says about the range.
     enum Content: Hashable, Sendable {

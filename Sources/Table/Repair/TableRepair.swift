@@ -9,13 +9,13 @@ struct TableRepair: Sendable {
     private var knowledge: [NodeID: PeerKnowledge] = [:]
     /// Large replies that may still be in flight, by peer.
     private var supplies: [NodeID: SupplyUnderWay] = [:]
-    /// When the next round begins.
+    /// When the next anti-entropy round begins.
     private(set) var due: Instant
-    /// When a probe last carried a peer's digest.
+    /// When a peer's table digest last arrived on a gossip probe.
     private var lastHeard: Instant?
     /// The peer that was last sent a digest to compare, and when.
     private var asked: (peer: NodeID, at: Instant)?
-    /// When the next range comparison is due, even if the contexts match.
+    /// When records' fingerprints are next compared with a peer, even if the causal contexts match.
     private var rangesDue: Instant
 
     init(_ configuration: TableConfiguration, at now: Instant) {
@@ -55,7 +55,7 @@ struct TableRepair: Sendable {
 
     // MARK: Asking
 
-    /// Sends a peer the digest, unless probes already carry it; more often during a handover.
+    /// Sends a peer the table's digest, unless gossip probes carry it; more often while leaving.
     mutating func beginRound(
         _ table: TaskTable, _ handover: inout TableHandover?, _ io: inout TableIO
     ) {
@@ -198,7 +198,7 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Replies with the dots of collected tasks that the peer's page lacks.
+    /// Replies with the dots of collected tasks that are missing from the range the peer sent.
     func answerCollected(
         _ page: DotPage, to sender: NodeID, _ table: TaskTable, _ io: inout TableIO
     ) {

@@ -35,7 +35,7 @@ package struct KeptFolders: Hashable, Sendable {
     /// The most folders per task: one for each attempt that its record keeps.
     package static let countMax = TaskRecord.attemptsMax
 
-    /// Newest first.
+    /// The folders' entries, newest first.
     package private(set) var entries: [Entry] = []
 
     init(_ entries: [Entry] = []) { self.entries = entries }

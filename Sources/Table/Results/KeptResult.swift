@@ -51,7 +51,7 @@ package struct ResultTally: Hashable, Sendable {
             entryCount: sum[3])
     }
 
-    /// The lowest `ResultFate` among the results; `nil` if there are none.
+    /// The lowest-precedence status (`unfetched` first) among the results; `nil` without results.
     package var fate: ResultFate? { zip(ResultFate.allCases, parts).first { $1[0] > 0 }?.0 }
 
     /// Whether the owner may still want to fetch any of the results.
@@ -90,7 +90,7 @@ extension TaskRecord {
         }
     }
 
-    /// The results of one chunk, with the fates that this result page records.
+    /// The results of one chunk, each with the fetch status that this result page records.
     package func keptResults(of chunk: ChunkResult, at position: Int) -> [KeptResult] {
         guard chunk.hasResults else { return [] }
         let outputs = chunk.outputs

@@ -73,9 +73,9 @@ struct ResultMarks: Hashable, Sendable {
 
     /// When the owner last fetched or discarded a result, in milliseconds; 0 for never.
     private var releasedMilliseconds: UInt64 = 0
-    /// The latest removal.
+    /// The latest removal of an unfetched result.
     private(set) var removal: ResultRemoval?
-    /// In falling order of their keys.
+    /// The marks, in falling order of their keys.
     private var entries: [Entry] = []
 
     init() {}

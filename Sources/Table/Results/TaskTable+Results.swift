@@ -46,7 +46,7 @@ package struct ResultSummary: Hashable, Sendable {
 extension TaskTable {
     // MARK: Queries
 
-    /// The results listed in an ended record itself; a chunk's marks are on its result page.
+    /// The results listed in an ended record itself; a chunk's fetch status is on its result page.
     package func keptResults(of record: TaskRecord) -> [KeptResult] {
         guard record.mayLeaveFiles, record.close != nil else { return [] }
         guard let chunk = record.spec.chunk else { return record.ownResults + record.otherResults }
@@ -153,10 +153,10 @@ extension TaskTable {
 
     // MARK: Changes
 
-    /// Sets the fate of results, unless they already have a higher one.
+    /// Sets the status of results, unless their current `ResultFate` takes precedence.
     mutating func mark(_ marking: ResultMarking, wall: WallTime, at now: Instant) {
         guard let task = tasks[marking.task], task.mayLeaveFiles else { return }
-        // A chunk's marks are on its result page, so fold the chunk into the page first.
+        // A chunk's fetch status is stored on its result page, so fold the chunk first.
         if task.spec.array != nil { fold(task.id, at: now) }
         let removal = marking.cause.map { ResultRemoval(time: wall, node: node, cause: $0) }
         for record in markedRecords(of: task, pages: marking.pages) {

@@ -4,9 +4,9 @@ package import Model
 ///
 /// Of two concurrent changes, the higher `version` wins; a pause beats a resume of the same state.
 package struct PauseRegister: Hashable, Sendable {
-    /// Odd while paused.
+    /// A counter that pauses and resumes advance; odd while the schedule is paused.
     private var version: UInt32 = 0
-    /// Runs that were due up to this time, and have not begun, are skipped.
+    /// When the schedule was last resumed; unstarted runs that were due by then are skipped.
     package private(set) var resumed = WallTime(milliseconds: 0)
 
     /// Whether the last change was a pause.

@@ -10,9 +10,9 @@ package import Model
 package struct RunNames: Hashable, Sendable {
     /// The schedule.
     package let schedule: TaskID
-    /// Whether this names the second runs in an hour that daylight saving repeats.
+    /// Whether the IDs are for runs in the second occurrence of an hour that DST repeats.
     package let areRepeats: Bool
-    /// The origin of the runs' submission dots.
+    /// The value that stands for the boot ID in the runs' submission dots.
     package let origin: UInt64
 
     /// A sequence number above every run's; once it is collected, the schedule has no more runs.

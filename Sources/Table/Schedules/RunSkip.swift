@@ -9,7 +9,7 @@ package import Model
 package struct RunSkip: Hashable, Sendable {
     /// Why the runs are skipped.
     package let cause: OutcomeReason.Skip
-    /// How many runs are skipped, this one included; 1 for `removed`.
+    /// How many runs are skipped, including the first; 1 if the schedule was removed.
     package let count: UInt64
 
     /// Makes a skip of `count` runs.

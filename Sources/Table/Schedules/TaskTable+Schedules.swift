@@ -92,7 +92,7 @@ extension TaskTable {
         collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
     }
 
-    /// Whether to keep a run that the lock has collected until a peer's table collects it too.
+    /// Whether a run that the lock has collected must stay until a peer's table collects it too.
     ///
     /// Only that table knows which later runs were skipped with it. A removed schedule starts no
     /// runs, so it need not wait for a peer that may be lost.
@@ -101,7 +101,7 @@ extension TaskTable {
         return tasks[schedule]?.isCancelRequested == false
     }
 
-    /// Takes each schedule's older runs out of the history, so that they displace no other tasks.
+    /// Marks each schedule's older runs for collection, so they displace no other ended tasks.
     mutating func limitRunHistory(at now: Instant) {
         let historyCount = configuration.history.countMax ?? configuration.tasksMax
         for schedule in schedules.takeGrown() {
@@ -119,6 +119,6 @@ extension TaskTable {
 }
 
 extension TaskKind {
-    /// A schedule is only a template for its runs, which are plain tasks.
+    /// The kind of a schedule: only a template for its runs, which are plain tasks.
     static var schedule: TaskKind { TaskKind(hasState: false, runs: false, isQueued: false) }
 }

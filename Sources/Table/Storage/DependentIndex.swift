@@ -26,7 +26,7 @@ struct DependentIndex: Sendable {
         }
     }
 
-    /// Adds a retry.
+    /// Records that `retry` needs the earlier arrays that it continues.
     mutating func insert(_ retry: TaskID, continuing arrays: [RetriedArray]) {
         for array in arrays { retries[array.id, default: []].insert(retry) }
     }

@@ -1,10 +1,10 @@
 import CRDT
 import Model
 
-/// Maps dots to tasks, with one ordered map per origin.
+/// Maps dots to tasks, with one ordered map per origin (boot ID).
 ///
-/// An origin's sequences rise, so appends fill the map's chunks. In one shared map, inserts would
-/// land in the middle and leave each chunk half empty.
+/// An origin's sequences rise, so appends fill the map's blocks. In one shared map, inserts would
+/// land in the middle and leave each block half empty.
 struct DotIndex: Sendable {
     /// A task ID as a map value; the index never compares fingerprints.
     struct Entry: Fingerprinted, Sendable {
@@ -12,7 +12,7 @@ struct DotIndex: Sendable {
         var fingerprint: UInt64 { 0 }
     }
 
-    /// The origins that have at least one dot, sorted.
+    /// The boot IDs that occur in at least one dot, sorted.
     private(set) var origins: [UInt64] = []
     private(set) var maps: [RangedMap<UInt64, Entry>] = []
     private(set) var count = 0

@@ -3,7 +3,7 @@ import Model
 
 /// Issues the dots for this node's changes and submissions.
 struct DotIssuer: Sendable {
-    /// The origin of the dots that this process instance issues.
+    /// The boot ID in the dots that this process issues.
     private(set) var origin: UInt64
     private var lastSequence: UInt64 = 0
     private var lastBirth: UInt64 = 0
@@ -20,7 +20,7 @@ struct DotIssuer: Sendable {
         return BirthDot(origin: BootID(origin), sequence: lastBirth)
     }
 
-    /// Switches to a new origin if a peer has a dot of this origin that was never issued here.
+    /// Switches to a new origin (boot ID) if a peer has a dot of ours that was never issued here.
     ///
     /// Such a dot is forged, or comes from a duplicate of this process. With a new origin, this
     /// node's next dots can't be mistaken for ones that peers have seen or collected.

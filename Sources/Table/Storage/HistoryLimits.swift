@@ -9,7 +9,7 @@ package struct HistoryLimits: Hashable, Sendable {
     package var awaitedRetention: Duration? = .seconds(90 * 86_400)
     /// How many of the newest ended tasks are kept; `nil` for any number.
     ///
-    /// Tasks with a retention of their own, or with awaited results, are neither counted nor removed.
+    /// Tasks with their own retention, or with unfetched results, are neither counted nor removed.
     package var countMax: Int? = 50_000
     /// How long after its end a task is safe from these limits, so that clients can read its result.
     package var keptAtLeast: Duration = .seconds(3_600)

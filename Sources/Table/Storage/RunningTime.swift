@@ -9,10 +9,10 @@ struct RunningTime: Sendable {
     private let start: Instant
     /// The running time of earlier process instances, as saved on disk.
     private var earlierMinutes: UInt32 = 0
-    /// When to save the count next.
+    /// When the running time is next saved.
     private(set) var writeDue: Instant
 
-    /// The largest count, 31 years: a record has three bytes for it.
+    /// The longest running time, 31 years: a record has three bytes for it.
     static let minutesMax: UInt32 = 1 << 24 - 1
     /// The shortest interval between periodic saves.
     static let writeInterval: Duration = .seconds(300)
@@ -30,7 +30,7 @@ struct RunningTime: Sendable {
         return min(UInt32(clamping: minutes), RunningTime.minutesMax)
     }
 
-    /// Continues from a count read from disk, unless a higher one is known.
+    /// Continues from a running time read from disk, unless a higher one is known.
     mutating func resume(from minutes: UInt32) {
         earlierMinutes = max(earlierMinutes, minutes)
     }
@@ -42,7 +42,7 @@ struct RunningTime: Sendable {
         .seconds(60 * max(Int64(earlierMinutes) - Int64(minutes) - 1, 0))
     }
 
-    /// Notes that the count was written, and schedules the next write.
+    /// Notes that the running time was saved, and schedules the next write.
     mutating func written(at now: Instant) {
         writeDue =
             now + max(RunningTime.writeInterval, (now - start) * RunningTime.runningTimeShareWaited)
@@ -52,19 +52,19 @@ struct RunningTime: Sendable {
 
     private static let key: [UInt8] = [1]
 
-    /// The write that saves the count in its own row.
+    /// The write that saves the running time in its own database row.
     static func row(_ minutes: UInt32) -> DurableWrite {
         var value = ByteWriter()
         value.varint(UInt64(minutes))
         return .put(.runningTime, key: key, value: value.bytes)
     }
 
-    /// Reads a count.
+    /// Decodes a running time in minutes.
     static func minutes(from reader: inout ByteReader) throws(CodecError) -> UInt32 {
         UInt32(truncatingIfNeeded: try reader.varint(max: UInt64(minutesMax)))
     }
 
-    /// Restores the periodically saved count, if any.
+    /// Restores the periodically saved running time, if any.
     mutating func restore(_ image: DurableImage) {
         guard let value = image.value(of: RunningTime.key, in: .runningTime) else { return }
         var reader = ByteReader(value)

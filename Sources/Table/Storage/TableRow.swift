@@ -6,7 +6,7 @@ import Model
 /// A row includes only dots that are on disk or in the same write, so it never lists the dots of a
 /// failed write.
 enum TableRow {
-    /// The first version's format, with an origin's whole set in one row; still read.
+    /// The tag of the first version's rows, which hold all dots of one boot ID; still read.
     private static let legacyContext: UInt8 = 1
     private static let legacyCollected: UInt8 = 2
     private static let context: UInt8 = 3

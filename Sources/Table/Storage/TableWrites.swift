@@ -22,7 +22,7 @@ package struct TableWrites: Sendable {
         var acks: [(peer: NodeID, ack: UInt64)] = []
         /// The peers to ask for more records once the batch is on disk.
         var followUps: Set<NodeID> = []
-        /// The table revision that is durable once all batches up to this one are; 0 for none.
+        /// The table revision that this and all earlier batches make durable; 0 for none.
         var revision: UInt64 = 0
         /// The `RunningTime` to save; 0 for none.
         var runningMinutes: UInt32 = 0
@@ -82,7 +82,7 @@ package struct TableWrites: Sendable {
     var next = Batch()
     /// The writes in flight, in order.
     private(set) var outstanding: [(ticket: TableTicket, batch: Batch)] = []
-    /// The failed writes; each repair round retries a part, and the rest follows on success.
+    /// The failed writes; each anti-entropy round retries some, and the rest if those succeed.
     package private(set) var refused: Batch?
     private var lastTicket = TableTicket(0)
     /// The table's revision when `next` began to accumulate.

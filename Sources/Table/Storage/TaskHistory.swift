@@ -23,13 +23,13 @@ struct TaskHistory: Sendable {
     private struct Entry: Fingerprinted, Sendable {
         /// When the task's retention period started.
         var start: Instant
-        /// The task is exempt from history limits until then; at most `expires`.
+        /// When the task stops being exempt from history limits; no later than `expires`.
         var safeUntil: Instant
-        /// When its retention is over.
+        /// When the task's retention period ends.
         var expires: Instant
         var lockSizeBytes: Int
 
-        /// Unused: these maps are never compared.
+        /// Always 0: `RangedMap` requires a fingerprint, but history maps are never compared.
         var fingerprint: UInt64 { 0 }
 
         func nextCheck(after now: Instant) -> Instant { safeUntil > now ? safeUntil : expires }
@@ -38,7 +38,7 @@ struct TaskHistory: Sendable {
     /// The classes of ended tasks, in the order in which limits remove them.
     private enum Tier: Int, CaseIterable, Sendable {
         case ordinary
-        /// Tasks with their own retention, or that are collected with their owner.
+        /// Tasks with their own retention, and ranks, which are collected with their task.
         case retained
         /// Tasks with results that their owner may still fetch.
         case awaited
@@ -71,7 +71,7 @@ struct TaskHistory: Sendable {
     private var paged = RangedMap<PagedRank, Entry>()
     /// The ended tasks with unfetched results, even if over a limit.
     private(set) var awaited: Set<TaskID> = []
-    /// The lock space used by the tasks in `tiers`, plus the full cost of their parts.
+    /// The lock space of the ended tasks within the limits, plus their chunks' and pages' cost.
     private var used = PartCost()
     /// The share of `used` that belongs to tasks with unfetched results.
     private var usedByAwaited = PartCost()
@@ -80,7 +80,7 @@ struct TaskHistory: Sendable {
     private var timers = TimerHeap<TaskID>()
     /// How many tasks of the table have ended.
     private(set) var endedCount = 0
-    /// About how many bytes ended tasks take in the lock's table, without their parts.
+    /// About how many bytes ended tasks take in the lock's table, excluding arrays' chunks.
     private(set) var endedLockSizeBytes = 0
     /// The storage cost of all ended arrays' kept chunks and pages.
     private(set) var endedParts = PartCost()
@@ -110,7 +110,7 @@ struct TaskHistory: Sendable {
         }
         let old = take(Rank(closed: closed, id: record.id))
         if isAwaited { awaited.insert(record.id) } else { awaited.remove(record.id) }
-        // Keep a task that was marked for collection if results turn up late, as for arrays.
+        // Late results, as of an array, rescue a task that was already marked for collection.
         guard old != nil || isAwaited && record.spec.owningSchedule == nil else { return false }
         let restartsRetention = !isAwaited && awaitedRetention(of: record) != nil
         let entry = entry(for: record, since: restartsRetention ? now : old?.start ?? now, at: now)
@@ -127,7 +127,7 @@ struct TaskHistory: Sendable {
         if let entry = take(Rank(closed: closed, id: record.id)) { insert(entry, for: record) }
     }
 
-    /// Sets the storage cost of an ended array's kept parts; ignores an unfinished array.
+    /// Sets the storage cost of an ended array's kept chunks and pages; ignores an open array.
     mutating func charge(_ parts: PartCost, to array: TaskRecord) {
         let before = charges[array.id] ?? PartCost()
         guard parts != before, let closed = array.closed, !array.kind.isFolded else { return }
@@ -246,7 +246,7 @@ struct TaskHistory: Sendable {
         self[.awaited].count + self[.awaitedAndRetained].count + usedByAwaited.rows
     }
 
-    /// The next task to mark for collection; `open` is the cost of unfinished arrays' parts.
+    /// The next task to mark for collection; `open` is the cost of open arrays' chunks and pages.
     private func nextOverLimit(room: Int, tasksMax: Int, open: PartCost) -> Rank? {
         let share = TaskHistory.awaitedShare
         if used.pageSizeBytes + open.pageSizeBytes > limits.pageSizeBytesMax,

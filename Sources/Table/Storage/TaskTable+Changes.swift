@@ -40,7 +40,7 @@ extension TaskTable {
         joinOwn(delta, at: now)
     }
 
-    /// Joins a change of this node's own under a new dot.
+    /// Merges a local change into the table, with a newly issued dot.
     mutating func joinOwn(_ delta: TaskDelta, at now: Instant) {
         var delta = delta
         delta.dots = [issuer.drawDot()]

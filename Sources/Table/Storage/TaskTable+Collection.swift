@@ -21,7 +21,7 @@ extension TaskTable {
     /// Unreachable and stalled peers don't count.
     mutating func collectDue(stable: UInt64, _ io: inout TableIO) {
         limitRunHistory(at: io.now)
-        // History leaves a tenth of the table free, so that submissions find room.
+        // Ended tasks must leave a tenth of the table free for new submissions.
         let openCount = tasks.count - closed.endedCount - closed.endedParts.rows
         closed.enforceLimits(
             room: configuration.tasksMax - configuration.tasksMax / 10 - openCount,
@@ -45,7 +45,7 @@ extension TaskTable {
         }
     }
 
-    /// Whether `collected` can take these dots within its interval limit; if not, the task stays.
+    /// Whether these dots fit the collected set's interval limit; if not, their task is kept.
     func hasRoom(forCollected births: [BirthDot]) -> Bool {
         births.allSatisfy {
             hasRoom(forCollected: $0.sequence...$0.sequence, of: $0.origin.value)
@@ -64,7 +64,7 @@ extension TaskTable {
         drop([record], &io)
     }
 
-    /// Drops records; an array takes its parts along, and a chunk's result is folded first.
+    /// Drops records, and each array's chunks and pages with it; a chunk's result is folded first.
     mutating func drop(_ records: [TaskRecord], _ io: inout TableIO) {
         var chunks: [TaskID: [TaskRecord]] = [:]
         for record in records {

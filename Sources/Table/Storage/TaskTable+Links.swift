@@ -23,7 +23,7 @@ extension TaskTable {
         refreshParts(after: record, at: now)
     }
 
-    /// Updates the part index after an array or part changes, other than in an attempt.
+    /// Updates `PartIndex` after an array, chunk or result page changes, except in an attempt row.
     mutating func refreshParts(after record: TaskRecord, at now: Instant) {
         guard record.spec.arrayRole != nil else { return }
         let id = record.spec.owningArray ?? record.id
@@ -34,7 +34,7 @@ extension TaskTable {
         if record.spec.chunk.map({ array.summary[$0.number] != nil }) ?? true { parts.check(id) }
     }
 
-    /// Undoes `link` for a record that is gone or has another submission.
+    /// Removes a record from the indexes of links, after it was dropped or its submission replaced.
     mutating func unlink(_ id: TaskID, _ spec: TaskSpec, at now: Instant) {
         if spec.array != nil { birthIndex.remove(PartNames(array: id).collectionMark.dot) }
         schedules.remove(id, spec)

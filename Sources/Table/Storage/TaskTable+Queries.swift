@@ -12,7 +12,7 @@ extension TaskTable {
     /// Whether the task with this submission dot was collected.
     package func isCollected(_ birth: BirthDot) -> Bool { collected.contains(birth.dot) }
 
-    /// Scans up to `count` records in ID order; returns the listed ones, and the next record's ID.
+    /// Scans up to `count` records in ID order; returns those that users see, and the next ID.
     package func records(from first: TaskID?, atMost count: Int) -> (
         records: [TaskRecord], next: TaskID?
     ) {

@@ -69,7 +69,7 @@ package struct TaskTable: Sendable {
 
     /// The result of merging a delta.
     enum Joined: Hashable {
-        /// The table has grown.
+        /// The delta changed a record's content, or added a record.
         case grown
         /// The content is unchanged, but the record has a new dot.
         case named
@@ -185,13 +185,13 @@ package struct TaskTable: Sendable {
         if isLinkNew { link(record, at: now) } else { refreshParts(after: record, at: now) }
     }
 
-    /// Keeps ended tasks and arrays in the history; parts are collected by separate rules.
+    /// Adds ended tasks and arrays to the history; chunks and pages are collected separately.
     private mutating func updateHistory(
         of record: TaskRecord, after taken: TaskRecord.Taken, at now: Instant
     ) {
         guard record.content.close != nil else { return }
         if let time = taken.replacedCloseTime { closed.rerank(record, from: time) }
-        // `wasPart` differs from the new kind only if a task was submitted with a part's ID.
+        // `wasPart` differs from the new kind only if a task reused a chunk's or page's ID.
         let wasPart = taken.replacedSubmission.map { $0.content.spec.kind.isFolded }
         let wasInHistory = !taken.isCloseNew && !(wasPart ?? record.kind.isFolded)
         if record.kind.isFolded {
@@ -222,7 +222,7 @@ package struct TaskTable: Sendable {
     struct Sight {
         /// The position of the task's record.
         var place: Tasks.Position
-        /// How the delta fits the record as of `revision`.
+        /// Whether the delta can be merged into the record as of `revision`.
         var fit: TaskRecord.Fit
         var revision: UInt64
     }
@@ -285,7 +285,7 @@ package struct TaskTable: Sendable {
         guard let record = tasks.remove(record.id) else { return }
         if let state = record.countedState { stateCounts[state, default: 0] -= 1 }
         unlink(record.id, record.spec, at: io.now)
-        // A part has only one submission dot, so its ID need not be remembered.
+        // A chunk or result page has only one submission dot, so its ID need not be remembered.
         if !record.kind.isFolded {
             closed.remove(record)
             if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
@@ -328,7 +328,7 @@ package struct TaskTable: Sendable {
         writes.settle(writes.next.dots, revision: revision)
     }
 
-    /// Reports the records that have grown since the last call.
+    /// Reports the records that have changed since the last call.
     mutating func tellGrown(_ io: inout TableIO) {
         guard !grown.isEmpty else { return }
         var told: Set<TaskID> = []

@@ -8,11 +8,11 @@ package struct BlobDisk: Sendable {
     package let freeBytes: UInt64
     /// The size of the file system.
     package let totalBytes: UInt64
-    /// With less than this free, the largest writer is stopped.
+    /// The free space below which the task that has written the most is stopped.
     package let floorBytes: UInt64
-    /// The lowest stop threshold, for a disk that was already nearly full.
+    /// The lowest free-space threshold for stopping tasks, for a disk that was already nearly full.
     package let leastBytes: UInt64
-    /// A task that uses less than this is never stopped.
+    /// A task that uses less disk space than this is never stopped to free space.
     package let significantBytes: UInt64
     /// Whether the operator has set the store's budget.
     package let isBudgetStrict: Bool
@@ -40,7 +40,7 @@ package final class BlobSpace: @unchecked Sendable {
     /// The cache that is evicted before a blob is refused; guarded by `lock`.
     private weak var unpacked: (any DiskCache)?
 
-    /// `directory` must exist on the store's file system; a `nil` budget is a quarter of its size.
+    /// Tracks the disk of `directory`, which must exist; a `nil` budget is a quarter of the disk.
     init(
         directory: String, budgetBytes: UInt64?, blobs: TreeBlobs, sweeper: BlobSweeper,
         limits: BlobStoreLimits, clock: @escaping @Sendable () -> Int64
@@ -115,7 +115,7 @@ package final class BlobSpace: @unchecked Sendable {
         return presentShortage(for: diskBytes)
     }
 
-    /// Waits a limited time for the core to drop trees until `diskBytes` fit, if that can help.
+    /// Waits a limited time for the core to evict trees until `diskBytes` fit, if evicting helps.
     func awaitRoom(for diskBytes: UInt64) {
         let end = ContinuousClock.now + limits.roomWait
         while let disk, blobs.usage.durableBytes >= disk.significantBytes,
@@ -147,7 +147,7 @@ package final class BlobSpace: @unchecked Sendable {
         sweeper.sweep(before: time, findsOrphans: true)
     }
 
-    /// Removes old leftovers, and newer ones too if space is short; blocks.
+    /// Removes old blobs of interrupted transfers, and newer ones too if space is short; blocks.
     func sweep(keepsLonger: Bool = false) {
         guard diskShortage(for: 0) == nil, heldBytes <= overdraftBytes else { return relieve() }
         let time =
@@ -182,7 +182,7 @@ package final class BlobSpace: @unchecked Sendable {
                 + remedy)
     }
 
-    /// A quarter of the file system.
+    /// The default budget: a quarter of the file system's size.
     package static func usualBudgetBytes(in directory: String) -> UInt64 {
         var status = statvfs()
         // Some file systems state no size; only the disk's reserve applies there.

@@ -2,7 +2,7 @@ package import FileTrees
 package import Model
 
 extension BlobStore {
-    /// The root of a stored tree; `nil` when it is not here, or can't be read.
+    /// A stored tree's manifest; `nil` if the tree is not on this node, or can't be read.
     package func manifest(of tree: BlobDigest) async -> TreeManifest? {
         try? await perform { [self] () throws(BlobError) in
             let source = try reader(of: tree)

@@ -29,7 +29,7 @@ package final class BlobStore: @unchecked Sendable {
 
     private let directory: String
     private let transfers = BlockingQueue(width: BlobStore.transfersMax)
-    /// Separate from `transfers`, so that reads do not wait for syncs.
+    /// The threads for commits; separate from `transfers`, so that reads do not wait for fsyncs.
     private let commits = BlockingQueue(width: BlobStore.commitsMax)
     /// Held while the store is loaded or its folders are made.
     private let setup = NSLock()
@@ -77,7 +77,7 @@ package final class BlobStore: @unchecked Sendable {
 
     // MARK: Events and upkeep
 
-    /// Reports the inventory, the usage, and from then on every change.
+    /// Reports the stored trees, their disk usage, and from then on every change.
     ///
     /// The handler is called on any thread, one call at a time, and must not use the store.
     ///
@@ -165,7 +165,7 @@ package final class BlobStore: @unchecked Sendable {
         try await commits.run { Result { () throws(BlobError) in try writer.commit(tree) } }.get()
     }
 
-    /// Creates a writer for a new tree; it calls `didWork` for each page that it checks.
+    /// Creates a writer for a new tree; it calls `didWork` for each manifest page that it checks.
     package func writer(
         for purpose: TreeWriter.Purpose, didWork: @escaping @Sendable () -> Void = {}
     ) -> TreeWriter {

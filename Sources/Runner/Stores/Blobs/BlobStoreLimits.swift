@@ -2,9 +2,9 @@
 struct BlobStoreLimits: Sendable {
     /// How long to keep blobs of interrupted transfers, and blobs reported to clients as present.
     var leftoverTime: Duration = .seconds(3_600)
-    /// Replaces `leftoverTime` while the upload of a data set has begun and not ended.
+    /// How long to keep uncommitted blobs while a data set's upload is unfinished.
     var longLeftoverTime: Duration = .seconds(7 * 86_400)
-    /// After this pause, uploads count as interrupted: their blobs go first when space is needed.
+    /// The idle time after which an upload's blobs may be removed first when space is needed.
     var uploadPauseMax: Duration = .seconds(30)
     /// How long uncommitted blobs are kept when space is needed but uploads never pause.
     var busyLeftoverTime: Duration = .seconds(900)

@@ -34,7 +34,7 @@ final class BlobSweeper: @unchecked Sendable {
 
     // MARK: Events
 
-    /// A tree was committed; takes over the pins on its blobs.
+    /// Counts a newly committed tree's references to its blobs, then releases the writer's pins.
     func committed(_ tree: BlobDigest, pinning keys: Set<BlobKey>) {
         queue.add { [self] in
             if references != nil { count(tree, keys) }
@@ -45,7 +45,7 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// A writer has ended without a commit; `discards` removes its staged blobs at once.
+    /// Unpins the blobs of a writer that never committed; `discards` deletes staged ones at once.
     func abandoned(_ keys: Set<BlobKey>, discards: Bool) {
         queue.add { [self] in
             blobs.unpin(keys)
@@ -75,7 +75,7 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// Checks all trees and counts again: after damage, or a commit that failed halfway.
+    /// Queues a check of all trees and a recount of references, after damage or a failed commit.
     func recountSoon() {
         let wasPending = lock.withLock { () -> Bool in
             defer { isRecountPending = true }
@@ -109,9 +109,9 @@ final class BlobSweeper: @unchecked Sendable {
         done.wait()
     }
 
-    /// Reports the space of the stored trees; call only on `queue`.
+    /// Reports the disk usage of the stored trees; call only on `queue`.
     ///
-    /// Blobs in `spared` are left out: dropping more trees would not free them.
+    /// Unreferenced blobs that await removal are left out: dropping more trees would not free them.
     func reportUsage(always: Bool = false) {
         let durableBytes = blobs.usage.durableBytes
         let usedBytes = durableBytes - min(durableBytes, sparedBytes)

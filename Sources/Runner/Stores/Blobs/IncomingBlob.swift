@@ -10,7 +10,7 @@ package final class IncomingBlob: @unchecked Sendable {
     private let store: BlobStore
     private let path: String
     private let descriptor: Descriptor
-    /// `nil` when the writer has just computed the digest itself.
+    /// Verifies the received bytes; `nil` if the writer has just computed the digest itself.
     private var hasher: BlobHasher?
     private var checksum = Checksum()
 

@@ -23,7 +23,7 @@ final class TreeBlobs: @unchecked Sendable {
     private var checksums: [BlobKey: UInt64] = [:]
     private var durableBytes: UInt64 = 0
     private var stagedBytes: UInt64 = 0
-    /// The disk space of the blobs that became durable while `measure` runs; `nil` when it does not.
+    /// The sizes of blobs that became durable during the current `measure` call; otherwise `nil`.
     private var addedMeanwhile: [BlobDigest: UInt64]?
     private let leasesMax: Int
 
@@ -53,7 +53,7 @@ final class TreeBlobs: @unchecked Sendable {
         }
     }
 
-    /// Recounts the durable blobs; writers may go on meanwhile, but the sweep may not.
+    /// Re-measures the durable blobs' disk usage; may overlap with writes, but not with a sweep.
     func measure() {
         lock.withLock { addedMeanwhile = [:] }
         var foundBytes: UInt64 = 0
@@ -91,7 +91,7 @@ final class TreeBlobs: @unchecked Sendable {
         return true
     }
 
-    /// Ends the leases that were taken before a time.
+    /// Stops protecting the blobs that were last reported to a client as present before `time`.
     func endLeases(before time: Int64) {
         lock.withLock { leases = leases.filter { $0.value >= time } }
     }
@@ -109,7 +109,7 @@ final class TreeBlobs: @unchecked Sendable {
             guard (try? read(digest)) != nil else { return nil }
             lock.withLock { _ = unverified.remove(digest) }
         }
-        // Most blobs are durable. Look there again last, so that one that is moving is not missed.
+        // Check the durable folder first (the usual case) and last (a commit may move the blob).
         if let diskBytes = durable.diskBytes(of: digest) { return (false, diskBytes) }
         if let diskBytes = staged.diskBytes(of: digest) { return (true, diskBytes) }
         return durable.diskBytes(of: digest).map { (false, $0) }
@@ -177,7 +177,7 @@ final class TreeBlobs: @unchecked Sendable {
         do {
             try BlobFile(digest, in: staged).sync()
         } catch {
-            // Another commit has moved it meanwhile.
+            // Another commit may have moved the blob to the durable folder meanwhile.
             if durable.sizeBytes(of: digest) != nil { return }
             // Discard the blob: a failed fsync may lose data, and a retry would not report it.
             lock.withLock { unlinkStaged(digest) }
@@ -250,7 +250,7 @@ struct TreeBlobSource: BlobSource {
     let blobs: TreeBlobs
     /// Called for each blob that is read.
     var didRead: @Sendable () -> Void = {}
-    /// Whether every page is read from disk, which finds damage.
+    /// Whether to bypass the cache and read every manifest page from disk, to detect damage.
     var readsAllPages = false
 
     var isTrusted: Bool { true }
@@ -273,6 +273,6 @@ struct TreeBlobSource: BlobSource {
 }
 
 extension BlobStore {
-    /// Reads the blobs of trees that the caller holds.
+    /// A source of file trees' blobs; the caller must keep those trees from being removed.
     package var treeSource: any BlobSource { TreeBlobSource(blobs: trees) }
 }

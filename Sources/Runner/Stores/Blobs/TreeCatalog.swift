@@ -80,7 +80,7 @@ final class TreeCatalog: @unchecked Sendable {
 
     // MARK: Changes
 
-    /// Marks a tree as stored again, with a new serial; returns `false` if it is not stored.
+    /// Gives a stored tree a new serial, so stale drops are ignored; `false` if it is not stored.
     func renew(_ tree: BlobDigest) -> Bool {
         lock.withLock {
             guard let record = records[tree] else { return false }

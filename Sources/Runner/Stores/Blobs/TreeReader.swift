@@ -6,7 +6,7 @@ package final class TreeReader: BlobSource, Sendable {
     private let tree: BlobDigest
     private let store: BlobStore
 
-    /// Takes over a hold on the tree.
+    /// Makes a reader that takes ownership of the caller's `TreeCatalog.hold` on the tree.
     init(holding tree: BlobDigest, in store: BlobStore) {
         self.tree = tree
         self.store = store
@@ -17,7 +17,7 @@ package final class TreeReader: BlobSource, Sendable {
     /// Always true: this reader verifies each blob itself, so that it can report damage.
     package var isTrusted: Bool { true }
 
-    /// The store's summaries of pages.
+    /// The store's cache of summaries of manifest pages.
     package var pageCache: PageCache? { store.trees.pageCache }
 
     /// Reads and verifies a blob; blocks.

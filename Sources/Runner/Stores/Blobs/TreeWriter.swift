@@ -137,7 +137,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
             try record(tree.digest, diskBytes: diskBytes)
         }
         let handedOver = lock.withLock { () -> Set<BlobKey> in
-            // Forget the handed-over pins, so that a second commit pins the blobs again.
+            // The sweeper now owns these pins; forget them, so a second commit pins the blobs anew.
             defer { pinned.subtract(keys) }
             return pinned.intersection(keys)
         }

@@ -152,7 +152,7 @@ struct LayerUnpacker: ~Copyable {
         guard result == 0 else { throw failure("link", entry) }
     }
 
-    /// The directory of a hard link's target, and its name there.
+    /// Opens the directory of a hard link's target; returns it and the target's file name.
     private func openTarget(of entry: TarEntry) throws(ImageError) -> (Descriptor, [UInt8]) {
         var target = entry
         target.path = entry.link

@@ -27,7 +27,7 @@ struct TarEntry: Hashable {
     /// Extended attributes, in the order of the archive.
     var attributes: [TarAttribute] = []
 
-    /// The directory, and the name in it; `nil` for the root.
+    /// The path split into parent directory and last component; `nil` for the root.
     var split: (parent: [UInt8], name: [UInt8])? {
         guard !path.isEmpty else { return nil }
         guard let slash = path.lastIndex(of: UInt8(ascii: "/")) else { return ([], path) }

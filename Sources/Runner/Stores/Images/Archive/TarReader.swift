@@ -12,7 +12,7 @@ struct TarReader {
     private let needsEnd: Bool
     private var left: UInt64 = 0
     private var padding: UInt64 = 0
-    /// Where the stored bytes of the current member belong, if it is a sparse file.
+    /// The file offsets of the current entry's data, if the entry is a sparse file.
     private var sparseMap: TarSparseMap?
     private var hasBegun = false
     private var hasEnded = false
@@ -73,7 +73,7 @@ struct TarReader {
         }
     }
 
-    /// Whether the member that was returned last is a sparse file whose content is still unread.
+    /// Whether the current entry is a sparse file whose content is still unread.
     var isSparse: Bool { sparseMap != nil }
 
     // MARK: Private

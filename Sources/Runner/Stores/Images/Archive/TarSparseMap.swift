@@ -1,4 +1,4 @@
-/// Where the stored bytes of a sparse file in a tar archive belong.
+/// Maps the data of a sparse file in a tar archive to its offsets in the unpacked file.
 ///
 /// Source: GNU tar's manual, "Storing Sparse Files": the old GNU format, and pax 0.0, 0.1 and 1.0.
 struct TarSparseMap {
@@ -52,7 +52,7 @@ struct TarSparseMap {
         return TarSparseMap(sizeBytes: size, extents: extents)
     }
 
-    /// The old format: four extents in the header, then 21 in each further block.
+    /// Reads a sparse map in the old GNU format: 4 extents in the header, 21 per further block.
     private static func oldNumbers(
         _ header: TarHeader, _ stream: ByteStream
     ) throws(ImageError) -> [UInt64?] {
@@ -70,7 +70,7 @@ struct TarSparseMap {
         throw damaged(stream)
     }
 
-    /// Format 1.0: a count and the extents as lines, in whole blocks before the stored bytes.
+    /// Reads a pax 1.0 sparse map: a count and the extents as lines, in blocks before the data.
     private static func leadingNumbers(
         _ stream: ByteStream, _ stored: inout UInt64
     ) throws(ImageError) -> [UInt64?] {

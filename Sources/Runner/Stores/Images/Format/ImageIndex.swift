@@ -7,7 +7,7 @@ struct ImageIndex {
         var isIndex: Bool
         /// `OS/ARCHITECTURE[/VARIANT]`; empty if unset.
         var platform: String
-        /// The entry's full names and bare tags in a layout, the fullest first.
+        /// The image's full names and bare tags in an OCI layout, the most qualified first.
         var names: [String]
     }
 
@@ -64,7 +64,7 @@ struct ImageIndex {
                     + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but this "
                     + "node is \(Platform.current)")
         }
-        // Only a different image is a rival, not a copy or another platform of the best one.
+        // Only another image makes the choice ambiguous; copies and other platforms' builds don't.
         let rivals = fitting.map(\.entry).filter {
             $0.blob.digest != best.entry.blob.digest
                 && ($0.platform.isEmpty

@@ -59,13 +59,13 @@ package struct UserLookup: Sendable {
     private let users: [Substring]
     private let groups: [Substring]
 
-    /// Takes the contents of both files; a missing one is empty.
+    /// Parses the contents of `/etc/passwd` and `/etc/group`; pass "" for a missing file.
     package init(passwd: String, group: String) {
         users = passwd.split(separator: "\n")
         groups = group.split(separator: "\n")
     }
 
-    /// Reads both files below a root; links are followed inside it only.
+    /// Reads `/etc/passwd` and `/etc/group` below `root`; symlinks cannot escape it.
     package init(root: String) {
         func text(_ path: String) -> String {
             String(

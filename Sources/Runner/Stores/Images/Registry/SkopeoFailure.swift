@@ -7,7 +7,7 @@ enum SkopeoFailure {
 
     private typealias Row = (code: ImageError.Code, sentence: String, words: [String])
 
-    /// The first row with a matching phrase wins; `.unreachable` errors are retried.
+    /// Maps phrases to error codes; the first match wins, and `.unreachable` errors are retried.
     private static let table: [Row] = [
         (.noSpace, "the disk is full", ["no space left on device", "disk quota exceeded"]),
         (

@@ -7,7 +7,7 @@ struct ImageCatalog {
     /// One image's metadata.
     struct Record {
         var manifest: ImageManifest
-        /// In nanoseconds since 1970.
+        /// When the image was last used, in nanoseconds since 1970.
         var lastUse: Int64
         /// The `lastUse` value that was last written to disk.
         var lastUseOnDisk: Int64
@@ -23,7 +23,7 @@ struct ImageCatalog {
 
     let directory: String
     let blobs: BlobDirectory
-    /// Receives removed unpacked images; the caller empties it outside the lock.
+    /// The trash for removed images' unpacked files; the caller empties it outside the mutex.
     let trash: Trash
     private let limits: ImageLimits
     private let clock: @Sendable () -> Int64

@@ -132,7 +132,7 @@ package final class BlobWriter: @unchecked Sendable {
     private var written: UInt64 = 0
     private var isOver = false
 
-    /// Takes over the blob's reservation, and releases it on failure.
+    /// Opens the partial file of a blob that the caller reserved; on failure, releases the blob.
     init(store: ImageStore, blob: BlobDescriptor, image: ImageDigest) throws(ImageError) {
         self.store = store
         self.blob = blob
@@ -156,7 +156,7 @@ package final class BlobWriter: @unchecked Sendable {
         }
     }
 
-    // Also runs when `init` fails to read the partial file.
+    // Releases the blob for other writers, even if `init` failed to read the partial file.
     deinit {
         if !isOver { store.releaseBlob(blob.digest, of: image) }
     }

@@ -16,7 +16,7 @@ package struct RegistryAccess: Hashable, Sendable {
     package var certificatesDirectory: String?
     /// Whether to allow plain HTTP or an untrusted certificate.
     package var allowsInsecure = false
-    /// The registry for names that have none, or `docker.io`.
+    /// The registry to use for image names that specify no registry or `docker.io`.
     package var defaultRegistry = RegistryHost.dockerHub
 
     /// Anonymous access.

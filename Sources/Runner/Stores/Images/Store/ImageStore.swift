@@ -198,14 +198,14 @@ package final class ImageStore: @unchecked Sendable {
         try await queue.run { Result { () throws(ImageError) in try body() } }.get()
     }
 
-    /// Runs a short operation on the catalog, as `locked` does, on a thread that may block.
+    /// Runs a short catalog operation under the `files` mutex, on a thread that may block.
     func withCatalog<Value: Sendable>(
         _ body: @escaping @Sendable (inout ImageCatalog) throws(ImageError) -> Value
     ) async throws(ImageError) -> Value {
         try await perform(on: light) { [self] () throws(ImageError) in try locked(body) }
     }
 
-    /// Runs `body` while holding `files`, and publishes its catalog changes even if it throws.
+    /// Runs `body` under the `files` mutex, and publishes its catalog changes even if it throws.
     func locked<Value>(
         _ body: (inout ImageCatalog) throws(ImageError) -> Value
     ) throws(ImageError) -> Value {
