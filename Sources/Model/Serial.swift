@@ -1,4 +1,4 @@
-/// A number that matches a reply to its request; `Answer` only distinguishes the types.
+/// A number that matches a reply to its request; `Answer` is a phantom type.
 public struct Serial<Answer>: Hashable, Comparable, Sendable {
     /// The number.
     public var value: UInt64

@@ -2,7 +2,7 @@ package import Model
 
 /// What a node's database has lost, found when it was opened.
 package struct DurableDamage: Hashable, Sendable {
-    /// How many rows of each space could not be read; they are removed.
+    /// The number of unreadable rows in each `DurableSpace`; those rows are removed.
     package var rows: [DurableSpace: Int] = [:]
     /// The spaces that lost an unknown number of rows to file corruption.
     package var cut: Set<DurableSpace> = []

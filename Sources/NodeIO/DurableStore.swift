@@ -20,7 +20,7 @@ package final class DurableStore: @unchecked Sendable {
     /// Whether a delayed commit of membership writes is scheduled.
     private var isPlanned = false
     private let done: Done
-    /// Guarded by `lock`.
+    /// The duration of each commit; guarded by `lock`.
     private var commitTimes = DurationHistogram(bounds: DurationHistogram.shortBounds)
 
     /// How long each transaction took to reach the disk.

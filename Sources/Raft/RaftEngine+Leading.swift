@@ -141,7 +141,7 @@ extension RaftEngine {
 
     // MARK: Reads (thesis §6.4)
 
-    /// Queues a read; with `patience` it may wait to share a later heartbeat round.
+    /// Queues a linearizable read, which may wait up to `patience` to share a heartbeat round.
     mutating func readIndex(
         context: UInt64, within patience: Duration = .zero, at now: Instant,
         emit: (RaftEffect) -> Void

@@ -47,10 +47,9 @@ extension RaftEngine {
 
     // MARK: Doubts
 
-    /// Stops granting a quiescent leader extra time, and asks it for a heartbeat.
+    /// Restores the normal election timeout, and asks a quiescent leader for a heartbeat.
     ///
-    /// The other voters also return to the normal election timeout, so that a dead leader is
-    /// replaced in time.
+    /// The other voters also restore theirs, so that a dead leader is replaced in time.
     mutating func doubtLeader(at now: Instant, emit: (RaftEffect) -> Void) {
         guard expectLeaderSoon(at: now) else { return }
         for peer in voterPeers { send(.leaderMissed, to: peer, emit: emit) }

@@ -1,6 +1,6 @@
 import Model
 
-/// Messages and completed writes come in here; terms are compared before anything else (§5.1).
+/// Handles incoming messages and completed writes; terms are compared first (paper §5.1).
 extension RaftEngine {
     mutating func receive(
         _ message: RaftMessage, from sender: NodeID, at now: Instant, emit: (RaftEffect) -> Void

@@ -5,7 +5,7 @@ package import Model
 /// Entries are not resent on a timer, since duplicates would fill a slow link. Instead, each
 /// heartbeat names the last entry sent. The channel is ordered, so the reply shows any loss.
 extension RaftEngine {
-    /// Sends new entries to everybody whose window has room.
+    /// Sends new entries to each follower that is below its limit of appends in flight.
     mutating func replicate(emit: (RaftEffect) -> Void) {
         for peer in members.everyone where peer != id {
             sendAppend(to: peer, isHeartbeat: false, emit: emit)
@@ -107,7 +107,7 @@ extension RaftEngine {
         progress.matchIndex = max(progress.matchIndex, matchIndex)
         progress.nextIndex = max(progress.nextIndex, progress.matchIndex + 1)
         leading?.progress[peer] = progress
-        // Count only if the commit index can advance, which skips half of all replies.
+        // Check for a majority only if the commit index can advance; this skips half the replies.
         if matchIndex > commitIndex { commitByCounting(at: now, emit: emit) }
         guard role == .leader else { return }
         sendAppend(to: peer, isHeartbeat: false, emit: emit)

@@ -15,7 +15,7 @@ package import Model
 /// 3. Send messages to their addressees, in any order; each may be lost or duplicated.
 /// 4. Pass on the time with every event, from a clock that does not go back.
 package struct RaftEngine: Sendable {
-    /// What a member is doing.
+    /// A member's Raft role.
     package enum Role: Hashable, Sendable {
         /// Follows a leader, or waits for one.
         case follower
@@ -27,11 +27,11 @@ package struct RaftEngine: Sendable {
         case leader
     }
 
-    /// This member.
+    /// This member's node ID.
     package let id: NodeID
     let configuration: RaftConfiguration
 
-    /// What the member is doing.
+    /// This member's current Raft role.
     package internal(set) var role: Role = .follower
     /// Who leads the current term, as far as this member knows.
     package internal(set) var leader: NodeID?
@@ -168,7 +168,7 @@ package struct RaftEngine: Sendable {
         storage.write.snapshot = snapshot
     }
 
-    /// Sends a message of the current term without waiting for the disk.
+    /// Sends a message with the current term, without waiting for the disk.
     func send(_ content: RaftMessage.Content, to peer: NodeID, emit: (RaftEffect) -> Void) {
         emit(.send(RaftMessage(term: term, content), to: peer))
     }

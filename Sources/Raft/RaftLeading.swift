@@ -33,7 +33,7 @@ struct RaftLeading: Sendable {
     struct Read: Sendable {
         var context: UInt64
         var index: UInt64
-        /// The heartbeat round that began after the request.
+        /// The first heartbeat round begun after the read was requested, which can confirm it.
         var round: UInt64
     }
 
@@ -58,6 +58,6 @@ struct RaftLeading: Sendable {
     var earlyReads: [UInt64] = []
     var change: Change?
     var transferTarget: NodeID?
-    /// The entry that began this term.
+    /// The log index of this term's first entry.
     var firstIndexOfTerm: UInt64
 }

@@ -4,7 +4,7 @@ package import Model
 package enum RaftEvent: Sendable {
     /// A message arrived; the sender is verified, the content is not.
     case received(RaftMessage, from: NodeID)
-    /// The write that the ticket names is on disk.
+    /// The write with this ticket is on disk.
     case persisted(RaftTicket)
     /// Appends a command to the log; answered by `proposed` or `dropped`.
     ///
@@ -25,7 +25,7 @@ package enum RaftEvent: Sendable {
     case bootstrap(voters: [NodeID])
     /// A request to the leader went unanswered; check that it is still alive.
     case doubtLeader
-    /// The time that `nextDeadline` named has come.
+    /// The time in `nextDeadline` has been reached.
     case deadlineReached
 }
 
@@ -46,7 +46,7 @@ package enum RaftEffect: Sendable {
     case installSnapshot(index: UInt64, term: UInt64, payload: [UInt8])
     /// The proposed command was appended to the leader's log at this index.
     case proposed(context: UInt64, index: UInt64)
-    /// This node does not lead: the command was not taken; ask `leader`, if known.
+    /// The proposal was dropped, as when this node is not the leader; ask `leader`, if known.
     case dropped(context: UInt64, leader: NodeID?)
     /// The read is linearizable once everything up to `index` is applied.
     case readReady(context: UInt64, index: UInt64)

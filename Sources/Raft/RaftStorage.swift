@@ -41,11 +41,11 @@ package struct RaftTicket: Hashable, Comparable, Sendable {
 package struct RaftWrite: Hashable, Sendable {
     /// The new hard state, if it changed.
     package var hardState: RaftHardState?
-    /// Replaces the entries up to its index, or all entries if `dropsEntries`.
+    /// A snapshot that replaces the entries up to its index, or all entries if `dropsEntries`.
     package var snapshot: RaftSnapshot?
     /// Whether a leader's snapshot takes the place of the whole log.
     package var dropsEntries = false
-    /// Removes the entries from here on, before `entries` are written.
+    /// The index from which existing entries are removed, before `entries` are written.
     package var truncateFrom: UInt64?
     /// Entries to write, by index.
     package var entries: [(index: UInt64, entry: RaftEntry)] = []

@@ -43,7 +43,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private let pool = DispatchQueue(label: "magpie.runner", attributes: .concurrent)
     private var timers: [any DispatchSourceTimer] = []
 
-    /// Prepares directories and the host's skeleton, and starts watching containers.
+    /// Prepares directories and the default root file system, and starts watching containers.
     ///
     /// - Parameters:
     ///   - configuration: The machine's settings.
@@ -145,7 +145,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The countable resources of this node, and their devices.
     package var inventory: DeviceInventory { devices.inventory }
 
-    /// The processes of the containers that have devices, for each device; blocks.
+    /// For each device, the PIDs in the container that holds it; blocks.
     package var deviceUsers: [Device: [Int32]] { devices.users }
 
     /// Replaces the inventory; returns each container's devices under their new names.
@@ -222,7 +222,7 @@ package final class ContainerRunner: @unchecked Sendable {
         janitor.purge(keepsFiles: keepsFiles)
     }
 
-    /// Deletes the raw logs and unpacked trees that are due at this time.
+    /// Deletes the raw logs and unpacked trees that have expired by `now`.
     func expire(at now: WallTime) {
         for id in logs.expire(at: now) { handle(.logDeleted, id) }
         unpacked.tidy()
@@ -333,7 +333,7 @@ package final class ContainerRunner: @unchecked Sendable {
         work.snapshot(of: id, files, path: path, isLending: isLending, handler)
     }
 
-    /// The folders that ended attempts have left.
+    /// The kept folders of ended attempts.
     package var keptWork: KeptWork { work.kept }
 
     /// Serves kept folders to clients as file trees.

@@ -18,13 +18,13 @@ package struct RunnerConfiguration: Sendable {
     package var guardProgram: String
     /// The path of `magpie-chunk`; without it, the node declines chunks that need it.
     package var chunkProgram = try? Programs.own("magpie-chunk")
-    /// The client that tasks get; `nil` if it is not installed.
+    /// The path of the `client` program that is mounted into tasks; `nil` if not installed.
     package var clientProgram = try? Programs.own("client")
     /// The seccomp profile, in the format of containers-common.
     package var seccompProfile: String
-    /// A directory that takes the place of the host's root file system.
+    /// A directory that replaces the host's root file system for tasks without an image.
     package var rootfs: String?
-    /// Directories below which volumes and root file systems of tasks may be.
+    /// The directories from which tasks may mount volumes and root file systems.
     package var volumesAllowed: [String]
     /// What tasks without an image see of the host.
     package var software = HostSoftware()
@@ -42,7 +42,7 @@ package struct RunnerConfiguration: Sendable {
     package var devices = DeviceInventory()
     /// The node's name, shown to tasks.
     package var nodeName: String
-    /// How much of each task's output is kept, in bytes of its log; older output goes first.
+    /// The size limit of each task's log, in bytes; older output is trimmed first.
     package var logSizeBytesMax = RunnerConfiguration.logSizeBytesUsual
     /// How large a log may grow while a follower has unread output, in bytes.
     var logUnreadSizeBytesMax: UInt64 = 1 << 30
@@ -78,7 +78,7 @@ package struct RunnerConfiguration: Sendable {
     package static let logSizeBytesMin: UInt64 = 256 << 10
     /// The extra bytes that a log keeps for an expected follower that may never connect.
     static let logAwaitedSizeBytesMax: UInt64 = 24 << 20
-    /// The free bytes required for oversized logs: several times the disk-full threshold.
+    /// The free disk bytes needed before a log may exceed its size limit; well above disk-full.
     static let logRoomBytesMin: UInt64 = 256 << 20
 
     /// Finds the programs on the PATH, and picks the usual directories.
@@ -106,7 +106,7 @@ package struct RunnerConfiguration: Sendable {
         runDirectory = RunnerConfiguration.runDirectory(for: dataDirectory)
     }
 
-    /// How much of a log is kept, in bytes: the per-task limit times the members, up to a cap.
+    /// A log's size limit in bytes: the per-task limit times its array members, up to a cap.
     func logSizeBytesMax(memberCount: Int?) -> UInt64 {
         let shares = min(logSizeBytesMax, Self.chunkLogSizeBytesMax) * UInt64(memberCount ?? 1)
         return max(logSizeBytesMax, min(shares, Self.chunkLogSizeBytesMax))

@@ -6,13 +6,13 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     /// The number on the wire.
     package var value: UInt32
 
-    /// A node that announces no level.
+    /// The level of a node that advertises none.
     package static let initial = FeatureLevel(0)
-    /// Task files, stored logs, and dedicated blob connections.
+    /// The level that adds task files, stored logs, and dedicated blob connections.
     package static let files = FeatureLevel(1)
-    /// Arrays and dependencies.
+    /// The level that adds arrays and dependencies.
     package static let arrays = FeatureLevel(2)
-    /// Schedules, delayed starts, and owners of image names.
+    /// The level that adds schedules, delayed starts, and owners of image names.
     package static let schedules = FeatureLevel(3)
     /// The messages and fields that are new in release 0.3.0.
     package static let release3 = FeatureLevel(4)

@@ -2,7 +2,7 @@
 ///
 /// Changes are permanent, and totally ordered by `mark`.
 package struct KeyRingChange: Hashable, Sendable {
-    /// What is changed.
+    /// The change itself: an eviction or a key rotation.
     package enum Kind: Hashable, Sendable {
         /// Nodes are evicted permanently.
         case eviction(Eviction)
@@ -12,7 +12,7 @@ package struct KeyRingChange: Hashable, Sendable {
 
     /// The lock's generation, and the log index that committed the change.
     package var mark: FencingToken
-    /// What is changed.
+    /// The change itself: an eviction or a key rotation.
     package var kind: Kind
 
     /// Makes a key-ring change.
@@ -55,10 +55,10 @@ package struct Eviction: Hashable, Sendable {
     package var spared: [NodeID]
     /// The member on which the eviction was requested.
     package var author: NodeID
-    /// When it was requested, by the author's clock; for display only.
+    /// When the eviction was requested, by the clock of `author`; for display only.
     package var time: WallTime
 
-    /// The most nodes that one eviction names.
+    /// The most nodes that one eviction lists, evicted and spared together.
     package static let nodesMax = 4_096
 
     /// Makes an eviction; sorts and deduplicates the lists.

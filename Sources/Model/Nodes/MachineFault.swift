@@ -4,25 +4,25 @@ package struct MachineFault: Hashable, Sendable {
     package enum Kind: UInt8, CaseIterable, Sendable {
         /// The machine no longer has the address that the node advertises.
         case addressLost = 1
-        /// Peers cannot connect to the node's port; the subject is its `Firewall`.
+        /// Peers cannot connect to the node's port; `subject` is its firewall program.
         case portClosed = 2
-        /// Peers cannot connect to the node's rank ports; the subject is its `Firewall`.
+        /// Peers cannot connect to the node's ports for ranks; `subject` is its firewall program.
         case rankPortsClosed = 3
-        /// The node cannot connect to a peer's port; the subject is the peer's `key`.
+        /// The node cannot connect to a peer's port; `subject` is the peer's short ID.
         case peerClosed = 4
-        /// The node cannot connect to the rank ports of the peer in the subject.
+        /// The node cannot connect to a peer's ports for ranks; `subject` is the peer's short ID.
         case peerRankPortsClosed = 5
-        /// The folder in the subject is not mounted.
+        /// A folder is not mounted; `subject` is its path.
         case unmounted = 6
-        /// The GPUs that the subject names are gone, or need a reset.
+        /// GPUs have disappeared or need a reset; `subject` lists them.
         case gpuLost = 7
-        /// The GPU driver does not respond; the subject has the details.
+        /// The GPU driver does not respond; `subject` gives the details.
         case gpuDriverFailing = 8
-        /// The CDI spec named in the subject refers to missing files.
+        /// A CDI spec refers to missing files; `subject` identifies the spec.
         case gpuSpecOutdated = 9
         /// The node has no CDI spec for its GPUs, so it cannot add them to an image.
         case gpuSpecMissing = 10
-        /// Programs outside Magpie use GPUs; the subject names the GPUs and programs.
+        /// Programs outside Magpie use GPUs; `subject` lists the GPUs and programs.
         case gpuBusy = 11
         /// NVIDIA's libraries have another version than its kernel module, as after an upgrade.
         case gpuDriverMismatch = 12
@@ -47,7 +47,7 @@ package struct MachineFault: Hashable, Sendable {
         (self.kind, self.subject) = (kind, subject)
     }
 
-    /// The short node ID by which a subject names a peer.
+    /// The short node ID that identifies a peer in a fault's `subject`.
     package static func key(of node: NodeID) -> String { String("\(node)".prefix(12)) }
 
     /// Writes a list of faults.

@@ -8,9 +8,9 @@ package struct NodeDrain: Hashable, Sendable {
     package var isForced = false
     /// When the drain began, by the node's clock.
     package var since: WallTime?
-    /// When the node moves its running tasks, by its clock; `nil` lets them finish.
+    /// When running tasks are moved off the node, by its clock; `nil` lets them finish.
     package var deadline: WallTime?
-    /// The operator's text; empty if there is none.
+    /// The operator's reason for the drain; empty if none was given.
     package var reason = ""
 
     /// The longest reason, in bytes.

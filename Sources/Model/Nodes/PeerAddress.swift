@@ -24,7 +24,7 @@ public struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertib
         self.init(ip: bytes, port: port)
     }
 
-    /// Whether this stands for all addresses of a machine.
+    /// Whether this is the wildcard address, `0.0.0.0` or `::`.
     public var isWildcard: Bool { ip.allSatisfy { $0 == 0 } }
 
     /// The host part as text: dotted decimals, or for IPv6 the short form of RFC 5952, section 4.

@@ -1,6 +1,6 @@
 /// The label by which a node announces a `--software-dir`.
 package enum SoftwareLabel {
-    /// What precedes the path.
+    /// The label's text before the folder's path.
     package static let prefix = "software-dir="
 
     /// The folders that a node with these labels mounts in tasks without an image.

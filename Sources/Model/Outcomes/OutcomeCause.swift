@@ -1,5 +1,5 @@
 extension OutcomeReason {
-    /// The typed causes of an end; their strings are only for display.
+    /// Why a task or attempt ended, in typed form; the associated strings are only for display.
     package indirect enum Cause: Hashable, Sendable {
         /// The attempt ran for longer than this limit.
         case timedOut(String)
@@ -13,7 +13,7 @@ extension OutcomeReason {
         case volumeMissing(String)
         /// A member of an array was canceled alone, before it started.
         case memberCanceled(String)
-        /// The program was preempted for another task or array; `count` includes this time.
+        /// Another task or array preempted the program; `count` is the preemptions so far.
         case preempted(for: TaskID, count: UInt32, note: String = "")
         /// A scheduled run is skipped, along with the next `laterRuns` runs.
         case skipped(Skip, laterRuns: UInt64)
@@ -23,7 +23,7 @@ extension OutcomeReason {
             self = .timedOut("\(spec.timeout?.seconds ?? 0) s")
         }
 
-        /// The text for users; it must stay parsable by released clients, except `imageMissing`.
+        /// The text for users; older clients parse it for every cause except `imageMissing`.
         package var message: String {
             guard case .imageMissing(let image, let detail) = self else { return text }
             return "could not fetch image \(image): \(detail)"
@@ -44,11 +44,11 @@ extension OutcomeReason {
         case removed
     }
 
-    /// The preemption that ended the attempt, if any; a preempted attempt is not counted.
+    /// The preemption that ended the attempt, if any; it uses up none of the task's attempts.
     package var preempted: (task: TaskID, count: UInt32)? {
         if case .preempted(let task, let count, _) = cause { (task, count) } else { nil }
     }
 
-    /// What users are shown.
+    /// The reason as text for users.
     package var message: String { cause?.message ?? text }
 }

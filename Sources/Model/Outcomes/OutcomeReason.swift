@@ -6,7 +6,7 @@
 public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolation {
     /// The longest reason that a record carries.
     package static let sizeBytesMax = 512
-    /// How much of `AttemptOutputs.failure` a reason carries.
+    /// The most bytes of `AttemptOutputs.failure` that are stored in a reason.
     package static let failureSizeBytesMax = 160
 
     /// The stored form, in UTF-8.
@@ -14,7 +14,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     /// The typed cause; `nil` for free text.
     package let cause: Cause?
 
-    /// Takes a reason as it was stored.
+    /// Parses a reason from its stored form.
     package init(stored: String) {
         self.init(bytes: Array(stored.cut(toBytes: Self.sizeBytesMax).utf8))
     }
@@ -26,7 +26,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         let head = bytes.prefix { $0 != 0 }
         let found = head.isEmpty ? nil : Cause(text: String(decoding: head, as: UTF8.self))
         self.bytes = bytes
-        // Like released nodes, do not parse a reason as a skipped run if it has extra fields.
+        // As in earlier releases, a reason with extra fields is never parsed as a skipped run.
         if case .skipped = found, head.count < bytes.count { cause = nil } else { cause = found }
     }
 
@@ -129,7 +129,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return FencingToken(generation: generation, index: index)
     }
 
-    /// The members that count as canceled; only in a stopped array's outcome, since `release4`.
+    /// The array members counted as canceled; only in a stopped array's outcome, since 0.4.0.
     package var cancels: FinalCancels? {
         fields.last { $0.first == UInt8(ascii: "k") }
             .flatMap { FinalCancels(text: String(decoding: $0.dropFirst(), as: UTF8.self)) }
@@ -200,10 +200,10 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
 }
 
 extension OutcomeReason: WireCodable {
-    /// Writes the bytes as they came.
+    /// Writes the stored bytes unchanged.
     public func encode(into writer: inout ByteWriter) { writer.blob(bytes) }
 
-    /// Reads a reason within its bound.
+    /// Reads a reason of at most `sizeBytesMax` bytes.
     public init(from reader: inout ByteReader) throws(CodecError) {
         self.init(stored: try reader.string(max: Self.sizeBytesMax))
     }

@@ -1,6 +1,6 @@
 /// A task's final outcome.
 public struct TaskOutcome: Hashable, Sendable {
-    /// The four ways to end.
+    /// The ways in which a task can end.
     public enum Kind: UInt8, Sendable, Comparable, CaseIterable {
         /// The task's node was lost, and its restart policy forbids another attempt.
         case lost = 1

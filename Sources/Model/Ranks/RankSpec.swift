@@ -19,9 +19,9 @@ package struct RankSpec: Hashable, Sendable {
         }
     }
 
-    /// How many ranks the task has, each on another node; within `counts`.
+    /// The number of ranks, each on a different node; within the range `counts`.
     package var count: Int
-    /// Whether the command runs on rank 0 alone, and starts processes in the others.
+    /// Whether only rank 0 runs the command, which launches processes on the other ranks.
     package var hasLauncher: Bool
     /// This rank's task and number; `nil` for rank 0.
     package var part: Part?

@@ -2,7 +2,7 @@
 ///
 /// Only rank 0 writes it, but any rank may move it to `stopping`. A later attempt or stage wins.
 package struct Roster: Hashable, Sendable {
-    /// How far the attempt has come.
+    /// The stages of a multi-node attempt.
     package enum Stage: UInt8, Hashable, Sendable {
         /// Nodes may claim the ranks.
         case gathering = 1
@@ -34,13 +34,13 @@ package struct Roster: Hashable, Sendable {
         }
     }
 
-    /// Rank 0's claim, which names the attempt.
+    /// The token of rank 0's claim, which identifies the attempt.
     package var token: FencingToken
-    /// How far the attempt has come.
+    /// The attempt's current stage.
     package var stage = Stage.gathering
-    /// One for each rank, from 0; empty until all have a node.
+    /// The claim and node of each rank, from rank 0; empty until every rank has a node.
     package var entries: [Entry] = []
-    /// A TCP port that was free on rank 0's node; 0 without entries.
+    /// A TCP port that was free on rank 0's node; 0 while `entries` is empty.
     package var port: UInt16 = 0
     /// The checkpoint that all ranks start from.
     package var checkpoint: Checkpoint?

@@ -2,7 +2,7 @@
 package indirect enum ScheduleRole: Hashable, Sendable {
     /// The schedule itself; it never runs.
     case schedule(ScheduleSpec)
-    /// The run for the expression's `number`-th match, counted from 1, which falls on `due`.
+    /// A scheduled run: the cron expression's `number`-th match (from 1), at the time `due`.
     case run(schedule: TaskID, number: UInt64, due: LocalMinute)
     /// A run that a user has asked for.
     case manualRun(schedule: TaskID)

@@ -20,9 +20,9 @@ package struct ScheduleSpec: Hashable, Sendable {
     package var deadline: Duration?
     /// The local time of submission; run 1 is the first cron match after it.
     package var start = LocalMinute(0)
-    /// From when runs fire twice in an hour that a clock change repeats; `nil` for never.
+    /// After this time, runs fire twice in the hour that repeats when clocks go back.
     ///
-    /// The node sets it at submission. It needs `FeatureLevel.release3`.
+    /// `nil` means never. The node sets it at submission. It needs `FeatureLevel.release3`.
     package var repeatsAfter: WallTime?
 
     /// The longest cron expression, in bytes.

@@ -8,7 +8,7 @@ package struct ExecOutputBuffer: Sendable {
 
     /// The buffer's capacity; the program blocks when it is full.
     package static let sizeBytesMax = 256 << 10
-    /// The most buffered pieces, after which the program blocks; each change of stream adds one.
+    /// The most buffered pieces before the program blocks; each stdout/stderr switch adds one.
     package static let runsMax = 4_096
 
     /// Makes an empty buffer.
@@ -20,7 +20,7 @@ package struct ExecOutputBuffer: Sendable {
             ? ExecOutputBuffer.sizeBytesMax - Int(end - begin) : 0
     }
 
-    /// Adds what the program wrote; no more than there is room for.
+    /// Appends the program's output, which must fit in `room`.
     package mutating func append(_ bytes: some Collection<UInt8>, of stream: LogStream) {
         let taken = bytes.prefix(room)
         guard !taken.isEmpty else { return }
@@ -32,7 +32,7 @@ package struct ExecOutputBuffer: Sendable {
         }
     }
 
-    /// Returns up to one chunk from the offset `place`, and discards the bytes before it.
+    /// Returns up to one reply's worth of output from offset `place`, and discards earlier bytes.
     ///
     /// - Returns: `nil` if the offset was already discarded, or is past the end.
     package mutating func read(
@@ -69,7 +69,7 @@ package struct ExecInputBuffer: Sendable {
     package private(set) var taken: UInt64 = 0
     /// Whether no more input will come.
     package private(set) var isEnded = false
-    /// Whether input ended without the client's end-of-input.
+    /// Whether input ended because the client went away, rather than by sending EOF.
     package private(set) var isAbandoned = false
     /// The accepted input that is still buffered.
     package private(set) var waiting: [UInt8] = []

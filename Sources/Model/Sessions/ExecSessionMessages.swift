@@ -3,7 +3,7 @@
 package struct ExecSessionKey: Hashable, Comparable, Sendable {
     /// The node that relays the client's requests.
     package var caller: NodeID
-    /// Chosen by the caller node, unique among its sessions.
+    /// The session's number, chosen by the `caller` node and unique among its sessions.
     package var number: UInt64
 
     /// Makes a key.
@@ -22,7 +22,7 @@ package struct ExecSessionKey: Hashable, Comparable, Sendable {
 package enum ExecSessionTarget: Hashable, Sendable {
     /// A new program, started in the task's container and ended with the session.
     case program(ExecProgram)
-    /// The task's own input and terminal; its output is in its log.
+    /// The standard input and terminal of the task's main program; output is read from the log.
     case input
 }
 
@@ -34,7 +34,7 @@ package struct ExecProgram: Hashable, Sendable {
     package var environment: [String] = []
     /// Where the program starts; `nil` for the task's working directory.
     package var workingDirectory: String?
-    /// `USER[:GROUP]`; `nil` for the task's own.
+    /// The `USER[:GROUP]` to run as; `nil` for the task's user.
     package var user: String?
     /// Whether standard input comes from the client; otherwise it is empty.
     package var hasInput = false
@@ -103,7 +103,7 @@ package enum ExecSessionReply: Hashable, Sendable {
     case output([ExecSessionOutput], next: UInt64, end: ExecSessionEnd?)
     /// Input up to this offset was accepted; the rest must be sent again.
     case taken(upTo: UInt64)
-    /// Done.
+    /// The `resize` or `close` command was performed.
     case done
     /// The command was refused; the string explains why, for display.
     case refused(ExecSessionRefusal, String)

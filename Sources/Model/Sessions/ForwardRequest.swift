@@ -58,6 +58,6 @@ package enum ForwardReply: UInt8, Error, Sendable {
     case notListening = 3
     /// The task or its node has reached its limit of forwarded connections.
     case tooMany = 4
-    /// The task accepts no connection in time, or the node could not make a socket.
+    /// The task did not accept the connection in time, or the node could not create a socket.
     case failed = 5
 }

@@ -41,7 +41,7 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
 
 /// The ID of a disk write, reported back once it is durable; counts from 1 per boot.
 package struct PersistTicket: Hashable, Comparable, Sendable {
-    /// The count.
+    /// The write's sequence number within this boot.
     package var value: UInt64
 
     /// Makes a ticket.

@@ -4,7 +4,7 @@
 /// flight form the next batch (group commit). After a failure all writes fail until the core has
 /// been notified (`resume`), so a later write is never on disk without the earlier ones.
 package struct WriteQueue: Sendable {
-    /// One write, all or nothing, and the ticket that names it.
+    /// One atomic write and its ticket.
     package struct Write: Sendable {
         /// What is written.
         package var changes: [DurableWrite]
@@ -27,7 +27,7 @@ package struct WriteQueue: Sendable {
         package var failure: Failure?
     }
 
-    /// What is to be done next.
+    /// The next action that the queue asks its driver to perform.
     package enum Step: Sendable {
         /// Write this batch, then report the result with `finish`.
         case perform([Write])
@@ -47,7 +47,7 @@ package struct WriteQueue: Sendable {
     private var failureCount: UInt64 = 0
     private let mutation: DriverMutation?
 
-    /// Starts with nothing to do.
+    /// Makes an empty queue.
     package init(mutation: DriverMutation? = nil) {
         self.mutation = mutation
     }
@@ -62,7 +62,7 @@ package struct WriteQueue: Sendable {
         waiting.append(.resume(failure.number))
     }
 
-    /// What is to be done now; `nil` while writes are under way or none wait.
+    /// The driver's next action; `nil` while a batch is in flight or the queue is empty.
     package mutating func next() -> Step? {
         guard underWay.isEmpty else { return nil }
         var batch: [Write] = []
@@ -80,8 +80,8 @@ package struct WriteQueue: Sendable {
         waiting.removeFirst(taken)
         guard !batch.isEmpty else { return nil }
         if let failure, !mutation.isOn(.goesOnAfterFailure) {
-            // Count each rejected batch as a new failure, so writes resume only once the core
-            // knows.
+            // Count each rejected batch as a new failure, so that writes resume only after the core
+            // has learned of this rejection too.
             fail(failure.description)
             return .tell(answer(batch, self.failure))
         }
@@ -115,12 +115,12 @@ package struct WriteQueue: Sendable {
         return writes
     }
 
-    /// Discards all writes and answers, because their submitter is gone.
+    /// Resets the queue, discarding all pending writes and answers.
     package mutating func forget() {
         self = WriteQueue(mutation: mutation)
     }
 
-    /// Whether nothing is to be done.
+    /// Whether no write is queued or in flight.
     package var isIdle: Bool { underWay.isEmpty && waiting.isEmpty }
 
     private mutating func fail(_ reason: String) {

@@ -15,7 +15,7 @@ package struct CollectedTasks: Sendable {
     /// Makes an empty set.
     package init() {}
 
-    /// How many are remembered.
+    /// The number of remembered task IDs.
     package var count: Int { ring.count }
 
     /// Whether a task is remembered.

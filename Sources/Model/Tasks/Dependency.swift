@@ -10,7 +10,7 @@ package struct Dependency: Hashable, Sendable {
         case failure = 3
         /// The parent started or ended; for an array, every chunk did.
         case start = 4
-        /// The parent array ended; a member runs if the parent's member with its index succeeded.
+        /// The parent array ended; each array member runs if the parent's same index succeeded.
         case member = 5
 
         /// Whether a parent with this outcome lets the dependent start.
@@ -23,11 +23,11 @@ package struct Dependency: Hashable, Sendable {
         }
     }
 
-    /// The parent.
+    /// The task or array that is waited for.
     package var parent: TaskID
     /// The parent's birth dot, to detect its collection; the node sets it at submission.
     package var birth: BirthDot?
-    /// What the parent's end must be.
+    /// The condition that the parent task must meet before the dependent task starts.
     package var condition: Condition
     /// The path in the parent's outputs that becomes an input; empty for all, `nil` for none.
     package var upload: String?

@@ -23,7 +23,7 @@ package struct ResourceCounts: Hashable, Sendable {
         for (name, count) in counts { self[name] = count }
     }
 
-    /// Whether there is nothing.
+    /// Whether every count is zero.
     package var isEmpty: Bool { entries.isEmpty }
 
     /// The amount of a resource; 0 when there is none.

@@ -2,12 +2,12 @@
 package enum RestartPolicy: Hashable, Sendable {
     /// Never, not even when its node is lost: then the task ends as `lost`.
     case never
-    /// When its node is lost (the default).
+    /// Restart only when the task's node is lost (the default).
     case onNodeLoss
     /// After node loss, or at most `restartsMax` times after a failure (1 or more; `nil` for no
     /// limit).
     case onFailure(restartsMax: UInt32?)
-    /// After every end, until it is canceled.
+    /// Restart whenever an attempt ends, until the task is canceled.
     case always
 }
 
@@ -57,7 +57,7 @@ package struct AttemptCount: Hashable, Sendable {
 }
 
 extension TaskSpec {
-    /// Whether the task runs again after an attempt with this end and count.
+    /// Whether the task restarts, given how its last attempt ended and the attempts so far.
     package func runsAgain(after end: AttemptEnd, _ count: AttemptCount) -> Bool {
         // A task that never ran cannot run twice, so every policy allows a retry.
         if end == .loss, count.used == 0 { return true }

@@ -1,6 +1,6 @@
 /// What a user asked to be run; written once at submission and never changed.
 package struct TaskSpec: Hashable, Sendable {
-    /// The program and its arguments; without any, the image says what is run.
+    /// The program and its arguments; if empty, the image's default command runs.
     package var command: [String]
     /// `KEY=VALUE` settings of the task's environment, in the user's order.
     package var environment: [String] = []
@@ -41,21 +41,22 @@ package struct TaskSpec: Hashable, Sendable {
     package var files: TaskFiles?
     /// The client's paths to the folder sent as `/work`; the container symlinks them to `/work`.
     package var localPaths: [String] = []
-    /// The submitter's home; folders sent from it get matching symlinks in the task's home.
+    /// The submitter's home path; folders uploaded from it are symlinked into the task's home.
     package var localHome: String?
-    /// Whether the task has its project at the first of `localPaths`, and `localHome` as its home.
+    /// Whether the container mirrors the submitter's paths: the project at `localPaths[0]`, and the
+    /// home folder at `localHome`.
     package var livesAtHome = false
-    /// The paths below `localHome` that are part of the run, kept in `TaskFiles.homeFolder`.
+    /// The paths below `localHome` that travel with the task, in `TaskFiles.homeFolder`.
     package var homePaths: [String] = []
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
-    /// The generation of the lasting `~/.cache`; a higher one starts empty, and `nil` means no cache.
+    /// The version of the persistent `~/.cache`; raising it empties the cache, `nil` disables it.
     package var cacheGeneration: UInt32?
     /// The settings in `environment` that the client added; they are not secret.
     package var localVariables: [String] = []
     /// The folder from which a task with files was submitted.
     package var localFolder: String?
-    /// The options that selected the task's files, as typed in `localFolder`.
+    /// The command-line options that selected the task's files, as typed in `localFolder`.
     package var localOptions: [String] = []
     /// The Git commit that `localFolder` had checked out.
     package var localCommit: String?
@@ -75,9 +76,9 @@ package struct TaskSpec: Hashable, Sendable {
     package var checkpoint: CheckpointSpec?
     /// The record's role in an array; `nil` if it is not part of one.
     package var arrayRole: ArrayRole?
-    /// Whether each argument that is exactly `{}` becomes the index, in an array without entries.
+    /// Whether a `{}` argument becomes the array member's index, if the array has no entries.
     package var hasIndexArgument = false
-    /// Whether `{}` is also replaced inside those arguments that have no white space.
+    /// Whether an array's `{}` placeholder is also replaced inside arguments without white space.
     package var replacesInWords = false
     /// The `NAME=VALUES` settings of an array's `Grid`.
     package var grid: [String] = []
@@ -89,7 +90,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var submitter: String?
     /// The task or array whose socket submitted this task; only used to explain waits.
     package var submittingTask: TaskID?
-    /// Whether the task has an API socket, and was first submitted by a role above `user`.
+    /// Whether the task has an API socket and stems from a submitter with a role above `user`,
+    /// directly or through head jobs.
     package var hasTrustedSubmitter = false
     /// The Unix user as which the task accesses node files and network; set at submission.
     package var account: UnixAccount?
@@ -182,7 +184,7 @@ package struct TaskSpec: Hashable, Sendable {
     package static let homePathsMax = 256
     /// How many `dataHolders` a task may have.
     package static let dataHoldersMax = 4
-    /// The length of a commit's name in a repository that uses SHA-256.
+    /// The longest Git commit hash, in bytes: a SHA-256 in hexadecimal.
     package static let commitSizeBytesMax = 64
     /// The priorities that a task may have; the default is 0.
     package static let priorities: ClosedRange<Int32> = -1_000...1_000
@@ -253,7 +255,7 @@ package struct VolumeMount: Hashable, Sendable {
     package var source: String
     /// The absolute path in the container.
     package var target: String
-    /// Whether the task can't write to it.
+    /// Whether the volume is mounted read-only.
     package var isReadOnly: Bool
 
     /// Makes a mount.

@@ -4,7 +4,7 @@
 package struct CalendarMonth {
     /// The year; 0 is 1 BC.
     package let year: Int
-    /// 1 for January.
+    /// The month's number, from 1 for January.
     package let number: Int
 
     /// Makes a month.

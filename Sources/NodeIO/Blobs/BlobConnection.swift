@@ -9,7 +9,7 @@ package final class BlobConnection {
     /// The most pipelined requests; few enough to fit any socket buffer.
     package static let requestsAheadMax = 64
 
-    /// Whether the peer has answered anything.
+    /// Whether any reply has arrived from the peer.
     private(set) var hasHeard = false
 
     private let socket: BlobSocket

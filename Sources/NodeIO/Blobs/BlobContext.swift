@@ -26,7 +26,7 @@ struct BlobContext: Sendable {
 
     /// Prepares a socket for a blob connection.
     ///
-    /// `TCP_USER_TIMEOUT` is set as long as `stallTime`, because it would also fire while a healthy
+    /// `TCP_USER_TIMEOUT` is set to the full `stallTime`, because it also fires while a healthy
     /// receiver waits for its disk.
     func bootstrap(on loop: any EventLoop) -> ClientBootstrap {
         ClientBootstrap(group: loop).connectTimeout(handshakeTime)

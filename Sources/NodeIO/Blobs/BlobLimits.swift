@@ -33,7 +33,7 @@ package struct BlobLimits: Sendable {
 
 /// Why a transfer from a peer failed.
 package struct BlobTransferError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The cause, as the end of a sentence.
+    /// The cause, worded to complete an error message.
     package let description: String
     /// Whether this node is at its own transfer limit, so trying another peer would not help.
     package let isBusy: Bool

@@ -10,13 +10,13 @@ final class BlobPreamble: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     enum Role {
-        /// Sends the preamble.
+        /// The connecting end, which sends the preamble.
         case caller
-        /// Passes on the bytes that the listener read after the preamble.
+        /// The accepting end, which forwards the bytes already read after the preamble.
         case listener(alreadyRead: ByteBuffer)
     }
 
-    /// The preamble; its length equals the prefix that `RecordGate` inspects.
+    /// The preamble, exactly as long as the prefix that `RecordGate` inspects.
     static let bytes = Array("BLOBS\n".utf8)
 
     private let role: Role

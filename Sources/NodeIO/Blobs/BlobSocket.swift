@@ -23,13 +23,13 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
     private var heldBytes = 0
     private var isReadingPaused = false
     private var pending: Read?
-    /// The last progress and the timeout of the pending read or write, if any.
+    /// When the pending read or write last made progress, and its timeout; `nil` if none.
     private var wait: (since: NIODeadline, patience: TimeAmount)?
     private var failure: BlobTransferError?
     /// Whether received bytes go to the next handler instead of an async task.
     private var isPassingOn = false
 
-    /// How much is read ahead of the task.
+    /// The most bytes that are buffered ahead of the reader.
     private static let heldBytesMax = 256 << 10
 
     init(_ channel: any NIOCore.Channel, limits: BlobLimits) {
@@ -65,7 +65,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
 
     // MARK: On the event loop
 
-    /// Checks the connection regularly until it closes.
+    /// Periodically checks the connection, and fails it if it stalls or its peer is no member.
     func watch(isMember: @escaping @Sendable () -> EventLoopFuture<Bool>) {
         let loop = channel.eventLoop
         let timer = loop.scheduleRepeatedAsyncTask(
@@ -81,7 +81,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
         channel.closeFuture.whenComplete { _ in timer.cancel() }
     }
 
-    /// Gives the next handler the bytes that no task has read, and all later ones.
+    /// Forwards all unread and future bytes to the next channel handler.
     func passOn(from context: ChannelHandlerContext) {
         isPassingOn = true
         while let buffer = received.popFirst() { context.fireChannelRead(wrapInboundOut(buffer)) }
@@ -120,7 +120,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
         close()
     }
 
-    /// Gives the waiting task what has arrived, and resumes reading if there is room.
+    /// Completes a pending read from the buffer, and resumes socket reads if there is room.
     private func serve() {
         if var read = pending.take() {
             while read.bytes.count < read.count, var buffer = received.popFirst() {

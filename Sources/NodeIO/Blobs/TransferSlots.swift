@@ -30,7 +30,7 @@ package final class TransferSlots: Sendable {
     private let waitMax: Duration?
     private let refusal: any Error
 
-    /// Makes `count` slots; without `waitMax`, a waiter waits for as long as it takes.
+    /// Makes `count` slots; without `waitMax`, waiting for a slot never times out.
     package init(count: Int, waitersMax: Int, waitMax: Duration? = nil, refusal: any Error) {
         state = Mutex(State(freeCount: count))
         self.waitersMax = waitersMax

@@ -74,7 +74,7 @@ struct HandshakeLedger {
         unauthenticated.removeAll { $0.id == id }
     }
 
-    /// A connection has ended.
+    /// Forgets a closed connection.
     mutating func end(_ id: ID) {
         handshakes.removeAll { $0.id == id }
         unauthenticated.removeAll { $0.id == id }

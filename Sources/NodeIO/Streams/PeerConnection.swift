@@ -34,7 +34,7 @@ final class PeerConnection: @unchecked Sendable {
     /// Called once, when the connection has ended.
     private let ended: (PeerConnection) -> Void
     private var state = State.idle
-    /// Whether the peer opened the connection, and will close it.
+    /// Whether this reuses a socket that the peer opened, and that the peer will close.
     private(set) var isLent = false
     /// The ID of the key that the peer proved in the handshake.
     private var key: NodeID?

@@ -8,9 +8,9 @@ package struct StreamLimits: Sendable {
     package var incomingOfOneMax = 8
     /// The most handshakes that may be under way.
     package var handshakesMax = 256
-    /// The most handshakes of one source that may be under way.
+    /// The most concurrent handshakes from one source address.
     package var handshakesOfOneMax = 64
-    /// How many handshakes are begun in a second; each costs about half a millisecond of a core.
+    /// The most handshakes begun per second; each costs about 0.5 ms of CPU time.
     package var handshakesPerSecondMax = 400
     /// How many handshakes one source may begin in a second.
     package var handshakesOfOnePerSecondMax = 100

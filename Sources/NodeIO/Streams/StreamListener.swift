@@ -35,7 +35,7 @@ final class StreamListener: @unchecked Sendable {
     /// The newest connection of each peer that has sent its listening address.
     private var ofPlace: [PeerConnection.Destination: HandshakeLedger.ID] = [:]
     private let blobs: BlobServer?
-    /// Connections handed to the blob server; they keep their handshake slots meanwhile.
+    /// Connections handed to the blob server that still count as handshakes in progress.
     private var handedOver: [HandshakeLedger.ID: EventLoopFuture<any NIOCore.Channel>] = [:]
 
     init(limits: StreamLimits, hooks: TransportHooks, blobs: BlobServer? = nil) {
@@ -120,7 +120,7 @@ final class StreamListener: @unchecked Sendable {
         }
     }
 
-    /// A handshake has ended.
+    /// Handles the end of a TLS handshake; `refusal` is `nil` on success.
     private func shaken(_ id: HandshakeLedger.ID, _ refusal: StreamRefusal?) {
         guard handedOver[id] == nil else { return }
         guard refusal == nil, let key = connections[id]?.key else {
@@ -167,8 +167,8 @@ final class StreamListener: @unchecked Sendable {
         connections[id]?.place = destination
     }
 
-    /// Lets `peer` send on an incoming connection from `destination`, unless that is about to time
-    /// out or used this node's older key.
+    /// Lets `peer` send on an incoming connection from `destination`, unless the connection is
+    /// about to time out or was authenticated with this node's previous key.
     func lend(
         _ destination: PeerConnection.Destination, to peer: PeerConnection, as own: NodeID
     ) {

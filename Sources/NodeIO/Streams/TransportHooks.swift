@@ -25,7 +25,7 @@ package struct TransportHooks {
         self.ended = ended
     }
 
-    /// Delivers a stream's frame, if the peer that proved `key` may send it.
+    /// Delivers a frame, if the peer that authenticated with `key` may send it.
     func hear(_ frame: [UInt8], under key: NodeID, from source: PeerAddress) {
         guard standing(key).maySay(frame, under: key) else { return refused(.foreignFrame) }
         receive(frame, source, .stream)

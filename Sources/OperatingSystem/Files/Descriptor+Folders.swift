@@ -3,13 +3,13 @@ package import Glibc
 
 /// A name or path as system calls take it; it need not be UTF-8.
 package struct FileName {
-    /// Ends with a NUL byte.
+    /// The name as a NUL-terminated C string.
     package let text: [CChar]
 
-    /// Takes bytes as they are.
+    /// Makes a name from raw bytes.
     package init(_ bytes: some Collection<UInt8>) { self.init(copying: bytes) }
 
-    /// Takes a name from a listing; a walk makes millions, and the generic initializer is slow.
+    /// Makes a name from a slice; a fast path, since a directory walk makes millions.
     package init(_ bytes: ArraySlice<UInt8>) { self.init(copying: bytes) }
 
     @inline(__always)
@@ -21,7 +21,7 @@ package struct FileName {
         }
     }
 
-    /// Takes the bytes of a text.
+    /// Makes a name from a string's UTF-8 bytes.
     package init(_ path: String) { self.init(path.utf8) }
 }
 
@@ -46,7 +46,7 @@ extension Descriptor {
         open(name, O_RDONLY | O_DIRECTORY | (follows ? 0 : O_NOFOLLOW))
     }
 
-    /// Creates a file, by default a private one; fails if anything has the name, even a link.
+    /// Creates a file, private by default; fails if the name exists, even as a symlink.
     package func createFile(_ name: FileName, mode: UInt32 = 0o600) -> Descriptor? {
         open(name, O_RDWR | O_CREAT | O_EXCL, mode: mode)
     }
@@ -67,7 +67,7 @@ extension Descriptor {
         }
     }
 
-    /// Visits each name and `d_type` in this folder, or in one below it, while `body` returns true.
+    /// Lists this folder or `folder`, passing each name and `d_type` until `body` returns false.
     ///
     /// - Returns: 0 or the error number.
     package func forEachEntry(

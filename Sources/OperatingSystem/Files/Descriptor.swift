@@ -114,7 +114,7 @@ package final class Descriptor: @unchecked Sendable {
 
     // MARK: Streams
 
-    /// Reads once, and returns the count, which is 0 at the end.
+    /// Performs one read, and returns the byte count, which is 0 at EOF.
     package func readPart(
         into buffer: UnsafeMutableRawBufferPointer, at offset: Int? = nil, waits: Bool = true
     ) -> Int? {

@@ -15,8 +15,8 @@ package struct DiskSpace: Sendable {
 
     /// The free bytes that a node needs for its first start, and to accept tasks.
     package static let sizeBytesMin: UInt64 = 64 << 20
-    /// The free inodes needed to accept tasks: 64 may be claimed at once, and each takes about a
-    /// dozen to start.
+    /// The free inodes that a node needs to accept tasks: it may claim 64 tasks at once, and each
+    /// needs about a dozen inodes to start.
     package static let fileCountMin: UInt64 = 1_024
 
     /// The `DiskLedger` thresholds, in bytes, at which tasks that fill the disk are stopped.

@@ -14,7 +14,7 @@ package struct Invocation {
     /// Which signals the child ignores; the values are those of `magpie_ignored`.
     package enum IgnoredSignals: UInt32 {
         case callers, nothing
-        /// SIGINT, SIGQUIT, SIGHUP and SIGTERM, which may be sent to the caller's process group.
+        /// Ignores SIGINT, SIGQUIT, SIGHUP and SIGTERM, which the caller's whole group may get.
         case terminating
     }
 
@@ -27,17 +27,17 @@ package struct Invocation {
     package var directory: String?
     /// The child's standard streams; `nil` for `/dev/null`.
     package var input, output, errors: Descriptor?
-    /// Becomes the child's descriptor 3.
+    /// An additional descriptor, which the child gets as number 3.
     package var extra: Descriptor?
-    /// Whether the child closes the other descriptors that the caller inherited.
+    /// Whether the child closes all descriptors except its standard streams and `extra`.
     package var closesOthers = false
-    /// Decides whether the terminal and its signals reach the child.
+    /// The child's process group, which decides whether the terminal's signals reach it.
     package var group = Group.callers
     /// The signals that the child ignores; all others have their default action.
     package var ignoredSignals = IgnoredSignals.callers
     /// The signal that the child gets when its starting thread ends; 0 for none.
     package var parentDeathSignal: Int32 = 0
-    /// Soft limits by `RLIMIT_` number; the hard ones cap them.
+    /// The child's soft resource limits by `RLIMIT_` number, capped at the hard limits.
     package var softLimits: [(resource: Int32, value: UInt64)] = []
     /// The name of an extra variable that is set to the child's process ID.
     package var processIDVariable: String?
@@ -46,25 +46,25 @@ package struct Invocation {
     /// The `searchPath` of `execvp` where `PATH` is not set.
     package static let defaultSearchPath = Array("/bin:/usr/bin".utf8)
 
-    /// Takes a program's path and its arguments, which need not be text.
+    /// Makes an invocation from a program's path and arguments, which need not be UTF-8.
     package init(bytes words: [[UInt8]], environment: [String: String]? = nil) {
         self.words = words
         self.environment = environment?.map { Array("\($0.key)=\($0.value)".utf8) }
     }
 
-    /// Takes a program's path and its arguments.
+    /// Makes an invocation from a program's path and arguments.
     package init(_ words: [String], environment: [String: String]? = nil) {
         self.init(bytes: words.map { Array($0.utf8) }, environment: environment)
     }
 
-    /// Takes a program on the caller's `PATH`, and its arguments.
+    /// Makes an invocation whose program is looked up on the caller's `PATH`.
     package init(searching words: [String]) {
         self.init(words)
         let path = getenv("PATH").map { UnsafeRawBufferPointer(start: $0, count: strlen($0)) }
         searchPath = path.map { Array($0) } ?? Self.defaultSearchPath
     }
 
-    /// Takes a helper that inherits no descriptor, signal setting or variable from the daemon.
+    /// Describes a helper that inherits no descriptor, signal setting or variable from the daemon.
     package init(helper path: String, _ arguments: [String], environment: [String] = []) {
         self.init([path] + arguments)
         let hasPath = environment.contains { $0.hasPrefix("PATH=") }

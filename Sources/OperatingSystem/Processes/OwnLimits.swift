@@ -2,7 +2,7 @@ import Glibc
 package import Model
 
 extension Ulimit.Kind {
-    /// This process's limits; setting a value that is not permitted has no effect.
+    /// This process's soft and hard limit for the resource; a forbidden change is ignored.
     package var own: (soft: UInt64, hard: UInt64) {
         get {
             var limit = rlimit()

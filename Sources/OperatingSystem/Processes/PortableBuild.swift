@@ -2,7 +2,7 @@
 ///
 /// `Scripts/lib/portable.sh` writes this layout.
 package struct PortableBuild: Sendable {
-    /// Holds the programs and all shared libraries.
+    /// The folder with the programs and all shared libraries.
     package let folder: String
 
     /// The build that this process runs from; `nil` for any other installation.

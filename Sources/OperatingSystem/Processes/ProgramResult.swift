@@ -17,7 +17,7 @@ package struct ProgramResult: Sendable {
     private static let witnessGrace: Duration = .milliseconds(500)
     /// A tool's timeout; long, since a package manager may download a large environment.
     private static let toolTimeMinutesMax = 60
-    /// The output limit for a tool: about 130 bytes per entry of the largest file tree.
+    /// The most output read from a tool; about 130 bytes per entry of the largest allowed tree.
     private static let toolOutputSizeBytesMax = 256 << 20
     private static let lineSizeBytesMax = 1_000
 
@@ -67,7 +67,7 @@ package struct ProgramResult: Sendable {
         if exceeded == .output { throw SystemError("its answer exceeds \(sizeBytes >> 20) MiB") }
     }
 
-    /// Runs the tool whose path is the first word, with only these variables.
+    /// Runs the program at `words[0]` with the remaining arguments, and only `environment`.
     package init(running words: [String], environment: [String: String]) throws(SystemError) {
         try self.init(of: Invocation(words, environment: environment))
     }

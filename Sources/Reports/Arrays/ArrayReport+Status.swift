@@ -5,7 +5,7 @@ import Table
 extension ArrayReport {
     /// Adds array details to the status of an array or chunk.
     ///
-    /// `row` returns a chunk's status, to show why the lowest open chunk did not start.
+    /// `row` looks up a chunk's status, to show why the first unfinished chunk did not start.
     func complete(_ task: inout TaskStatus, row: (ChunkID) -> TaskStatus?) {
         if let chunk = task.spec.chunk { return complete(chunk: &task, number: chunk.number) }
         task.array = status

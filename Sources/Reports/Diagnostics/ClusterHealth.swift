@@ -82,7 +82,7 @@ package struct ClusterHealth: Hashable, Sendable {
         package let remedy: String?
         /// The names of the affected nodes, sorted.
         package let nodes: [String]
-        /// The daemon's option in which nodes differ, without its dashes.
+        /// The daemon option that differs between nodes, without its leading dashes.
         package var option: String?
         /// Whether the affected nodes are all peers, not this node.
         package var isPeersOwn = false
@@ -101,7 +101,7 @@ package struct ClusterHealth: Hashable, Sendable {
     package let aliveCount: Int
     /// How many nodes accept tasks.
     package let acceptingCount: Int
-    /// How many accepting nodes run a version that can't report disk or runtime faults.
+    /// How many nodes accept tasks but are too old to report disk or runtime faults.
     package let unconfirmedCount: Int
     /// How many nodes vote in the lock.
     package let voterCount: Int

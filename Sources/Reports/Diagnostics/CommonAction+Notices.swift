@@ -36,7 +36,7 @@ extension CommonAction {
         "a peer has task changes under this node's ID that this daemon never made (a copied data "
             + "directory?); numbering further changes under a new origin")
 
-    /// A peer has saved nothing for a long time.
+    /// The warning that a peer has saved nothing to its disk for a long time.
     package static func peerStalled(_ peer: NodeID, _ membership: Membership) -> CommonAction {
         let name = membership.member(peer).map { "\($0.name) (\(peer))" } ?? "\(peer)"
         return .notice(

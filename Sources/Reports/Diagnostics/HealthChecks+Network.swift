@@ -3,7 +3,8 @@ import Gossip
 import Messaging
 
 extension HealthChecks {
-    /// Reports a mixed `--allow-host-network`: nodes without it can't run the others' jobs.
+    /// The finding if only some nodes have `--allow-host-network`; the rest can't run the Slurm
+    /// jobs submitted through those nodes.
     var mixedHostNetwork: Finding? {
         let all = workers.filter { $0.metadata.report != nil }
         let closed = all.filter { !NodeAbilities.allowsHostNetwork($0.metadata) }.map(\.name)

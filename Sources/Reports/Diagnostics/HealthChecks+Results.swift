@@ -4,7 +4,7 @@ import Table
 
 /// Warns before tasks with unfetched results are removed.
 extension HealthChecks {
-    /// How many expiring tasks are counted.
+    /// The most tasks with expiring results that the check counts.
     private static let expiringCountMax = 1_000
     private static let resultsRemedy =
         "fetch or discard what 'client list --unfetched --all' shows"

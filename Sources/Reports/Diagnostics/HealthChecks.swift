@@ -12,7 +12,7 @@ package import Table
 package struct HealthChecks {
     typealias Finding = ClusterHealth.Finding
 
-    /// How many versions a message names.
+    /// The most software versions listed in one message.
     private static let versionsMax = 4
 
     let id: NodeID
@@ -47,7 +47,7 @@ package struct HealthChecks {
         quorumLoss = QuorumLoss(diagnosing: lock, membership)
     }
 
-    /// A reachable member's problems, except lock-wide ones; `nil` if it does not report problems.
+    /// A reachable node's problems, except those of a lock outage; `nil` if it can't report any.
     func troubles(of member: MemberInfo) -> [NodeTrouble]? {
         let all = member.id == id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
         return isLockWorking ? all : all?.filter { !$0.concernsLock }
@@ -328,7 +328,7 @@ package struct HealthChecks {
         Finding(code: code, message: message, remedy: remedy, nodes: nodes.map(\.name))
     }
 
-    /// "node a", or "nodes a, b".
+    /// Formats node names as "node a" or "nodes a, b".
     private func list(_ nodes: [MemberInfo]) -> String { NameList(nodes.map(\.name)).nodes }
 
     private func subject(_ nodes: [MemberInfo]) -> String {

@@ -43,7 +43,7 @@ struct MachineFindings {
         }
     }
 
-    /// Describes a fault; `nil` for an unreachable peer that reports its own network fault.
+    /// Describes a fault; `nil` if it blames a peer that already reports a network fault itself.
     private func predicate(_ fault: MachineFault, of member: MemberInfo) -> String? {
         let ranks = "\(Firewall.rankPorts.lowerBound)-\(Firewall.rankPorts.upperBound)/tcp"
         switch fault.kind {

@@ -16,27 +16,27 @@ package struct NodeStatus: Hashable, Sendable {
     package var state: MemberState
     /// Whether the node accepts tasks.
     package var isEligible: Bool
-    /// Whether it votes in the lock.
+    /// Whether the node is a voter in the lock.
     package var isVoter: Bool
-    /// Whether it leads the lock, as far as this node knows.
+    /// Whether the node is the lock's leader, as far as the reporting node knows.
     package var isLeader: Bool
-    /// How many tasks it runs or has claimed.
+    /// How many tasks the node runs or has claimed.
     package var runningCount: Int
     /// The resources that the node offers to tasks.
     package var capacity: Resources
-    /// What its tasks reserve.
+    /// The resources that the node's tasks reserve.
     package var reserved: Resources
     /// The SWIM incarnation number.
     package var incarnation: UInt64
     /// The node's software release.
     package var version: String
-    /// Its labels, `K=V`, sorted.
+    /// The node's `K=V` labels, sorted.
     package var labels: [String]
     /// Whether the node offers outbound networks, and enforces limits; `nil` if unknown.
     package var allowsOutbound, enforcesLimits: Bool?
     /// The node's eviction, if any.
     package var eviction: EvictionStatus?
-    /// Its drain, while an operator has taken it out of service.
+    /// The node's drain, while an operator has taken it out of service.
     package var drain: NodeDrain?
     /// The node's self-reported problems; `nil` if it is unreachable or too old to report them.
     package var problems: [ClusterHealth.Finding.Code]?
@@ -53,7 +53,7 @@ package struct NodeStatus: Hashable, Sendable {
         !NodeTrouble.allCases.contains { $0.voidsVote && problems?.contains($0.code) == true }
     }
 
-    /// The largest reserved share of any of its resources, 0 for an idle node.
+    /// The largest reserved fraction of any of the node's resources; 0 if it is idle.
     package var load: Double { reserved.dominantShare(of: capacity) }
 }
 
@@ -61,9 +61,9 @@ package struct NodeStatus: Hashable, Sendable {
 package struct AttemptStatus: Hashable, Sendable {
     /// The attempt's number, from 1.
     package var number: Int
-    /// Its fencing token.
+    /// The attempt's fencing token.
     package var token: FencingToken
-    /// The node that claimed it.
+    /// The node that claimed the attempt.
     package var node: NodeID
     /// The claiming node's name, if known.
     package var nodeName: String?
@@ -74,9 +74,9 @@ package struct AttemptStatus: Hashable, Sendable {
     package var exit: ExitStatus?
     /// When the attempt was claimed; all its times are by the claiming node's clock.
     package var claimed: WallTime?
-    /// When its program started.
+    /// When the attempt's program started.
     package var started: WallTime?
-    /// When it ended.
+    /// When the attempt ended.
     package var ended: WallTime?
     /// Details on why the attempt ended, if any.
     package var reason: String
@@ -86,19 +86,19 @@ package struct AttemptStatus: Hashable, Sendable {
     package var preemptedFor: TaskID?
     /// The attempt's outputs in the blob store, if the task has files.
     package var outputs = AttemptOutputs()
-    /// Its GPUs.
+    /// The attempt's GPU usage.
     package var gpus: GPUUsage?
     /// The attempt's files that its node keeps outside the blob store.
     package var folder: KeptFolderStatus?
 }
 
-/// A folder that the node of an attempt keeps.
+/// The status of an attempt's kept folder.
 package struct KeptFolderStatus: Hashable, Sendable {
     /// The folder's size, and whether it still exists.
     package let entry: KeptFolders.Entry
     /// The ID that a client reports after fetching the folder.
     package let name: BlobDigest
-    /// Whether the folder stands in for the task's outputs.
+    /// Whether the kept folder is the task's result, in place of stored outputs.
     package let isResult: Bool
 }
 
@@ -110,7 +110,7 @@ package struct TaskStatus: Hashable, Sendable {
     package var state: TaskState
     /// The submitted spec.
     package var spec: TaskSpec
-    /// The node of its newest attempt.
+    /// The node of the task's newest attempt.
     package var node: NodeID?
     /// The name of `node`, if known.
     package var nodeName: String?
@@ -122,13 +122,13 @@ package struct TaskStatus: Hashable, Sendable {
     package var token: FencingToken?
     /// Whether a user asked to cancel the task.
     package var isCancelRequested: Bool
-    /// Whether it has ended, but the end is not yet committed in the lock.
+    /// Whether the task has ended, but its outcome is not yet committed in the lock.
     package var isUnconfirmed: Bool
-    /// When it was submitted.
+    /// When the task was submitted.
     package var submitted: WallTime
-    /// When its program started.
+    /// When the task's program started.
     package var started: WallTime?
-    /// When it ended.
+    /// When the task ended.
     package var ended: WallTime?
     /// Details on why the task is in its state, if any.
     package var reason: String
@@ -140,9 +140,9 @@ package struct TaskStatus: Hashable, Sendable {
     package var gpus: GPUUsage?
     /// The last `TaskRecord.attemptsMax` attempts, oldest first.
     package var attempts: [AttemptStatus] = []
-    /// The reason for a long-lasting wait, if any; `WaitReport.wait` covers all waits.
+    /// Why the task waits, if that is cheap to determine; `WaitReport.wait` covers all reasons.
     package var waitsFor: String?
-    /// When the task, or one member of an array, was paused and will be dropped.
+    /// If the task or one of its array members is paused: since when, and until when.
     package var pause: PauseStatus?
     /// The final attempt's outputs in the blob store.
     package var outputs = AttemptOutputs()
@@ -160,10 +160,10 @@ package struct TaskStatus: Hashable, Sendable {
     package var setAside: [SetAsideCheckpoint] = []
     /// A remark for the user about the stored checkpoints.
     package var checkpointRemark: CheckpointRemark?
-    /// The members' progress, if the task is an array.
+    /// The progress of the array members, if the task is an array.
     package var array: ArrayStatus?
-    /// Its ranks, from 0, if it has `--nodes`.
+    /// The status of each rank, from rank 0, if the task has `--nodes`.
     package var ranks: [RankStatus] = []
-    /// The state of each dependency.
+    /// The state of each of the task's dependencies.
     package var dependencies: [DependencyStatus] = []
 }

@@ -4,7 +4,7 @@ import Model
 package struct NodeVerdict: Hashable, Sendable {
     /// The node.
     var node: NodeID
-    /// Its name.
+    /// The node's name.
     package var name: String
     /// The reason, in words for a person.
     package var reason: String

@@ -16,9 +16,9 @@ struct ObstacleSummary {
         }
     }
 
-    /// How many groups of nodes are described.
+    /// The most groups of nodes that the summary describes.
     static let groupsMax = 4
-    /// How many reasons of one node are described.
+    /// The most reasons that the summary gives per node.
     static let reasonsMax = 4
 
     private let groups: [Group]

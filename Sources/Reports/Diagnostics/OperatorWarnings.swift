@@ -15,7 +15,7 @@ package struct OperatorWarnings: Sendable {
     private let admittedThreshold: Int
     /// Whether the node can't vote because its data directory was last used on another machine.
     private let isCopy: Bool
-    /// Other members with this node's name, and whether each was reported.
+    /// The other nodes with this node's name, and whether each clash was logged.
     private(set) var namesakes: [NodeID: Bool] = [:]
     private var reportedProfiles: Set<TimingProfile> = []
     private var isAdmissionLimitReported = false

@@ -8,12 +8,12 @@ struct OptionComparison {
     /// The reachable members, in order of their names.
     let nodes: [NodeMetadata]
 
-    /// How many values of one option a message shows.
+    /// The most values of one option that a message lists.
     private static let valuesMax = 4
-    /// How many nodes a message names per value.
+    /// The most nodes that a message lists per option value.
     private static let namesMax = 3
 
-    /// One note for each option.
+    /// One health note for each option that differs between nodes.
     var findings: [ClusterHealth.Finding] {
         let workers = nodes.filter(NodeAbilities.runsTasks)
         let profile = Self.compare("profile", among: nodes) { $0.profile?.rawValue }

@@ -16,7 +16,7 @@ package struct PauseStatus: Hashable, Sendable {
     package var until: WallTime?
     /// Whether the task restarts after the drop, rather than being lost.
     package var startsOver: Bool
-    /// Whether the node that reports this has the attempt.
+    /// Whether the paused attempt is on the reporting node.
     var isHere = false
     /// Whether no other member could run the task.
     var isBound = false
@@ -41,7 +41,7 @@ struct PauseReport {
         return ([task] + table.ranks(of: task)).lazy.compactMap { status(of: $0, in: task) }.first
     }
 
-    /// Describes a task's pause as a wait; `outage` is why the lock grants nothing.
+    /// The wait reason for a paused task; `outage` is the current lock outage, if any.
     func wait(of task: TaskRecord, outage: WaitReason?, at now: Instant?) -> WaitReason? {
         guard let pause = status(of: task) else { return nil }
         let name = pause.node

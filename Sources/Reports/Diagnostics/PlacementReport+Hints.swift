@@ -5,7 +5,7 @@ import Scheduling
 import Table
 
 extension PlacementReport {
-    /// Adds hints if waiting for room may not help, as when the task's head job holds the room.
+    /// Adds hints if waiting may never free capacity, as when the task's own head job holds it.
     func addingHints(to wait: WaitReason, _ table: TaskTable) -> WaitReason {
         guard [.noRoom, .keptRoom, .ranks].contains(wait.kind) else { return wait }
         var wait = wait

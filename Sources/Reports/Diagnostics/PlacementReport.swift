@@ -8,7 +8,7 @@ import Table
 
 /// Explains why each member is not running a task, stating only what this node can know.
 struct PlacementReport {
-    /// How many nodes a sentence names.
+    /// The most node names listed in one message.
     private static let namesMax = 4
 
     /// The task.
@@ -27,10 +27,9 @@ struct PlacementReport {
     let ownTroubles: [NodeTrouble]
     /// How many of this node's containers are stuck in creation.
     let stuckCount: Int
-    /// The node of each rank in the newest attempt; `nil` for one that is missing.
+    /// The node of each rank in the newest attempt; `nil` for a rank without a node.
     var rankHolders: [NodeID?] = []
 
-    /// The node that reports.
     private var node: NodeID { membership.id }
     var reachable: [NodeStatus] {
         members.filter { $0.state == .alive || $0.state == .suspect }
@@ -89,7 +88,7 @@ struct PlacementReport {
             remedy: "if it stays queued, " + summary.remedies.joined(separator: "; or "))
     }
 
-    /// A constraint that no reachable member meets.
+    /// The wait reason if no reachable node meets one of the task's constraints.
     private var missingLabel: WaitReason? {
         let reachable = reachable
         let missing = record.spec.constraints.first { label in
@@ -137,7 +136,7 @@ struct PlacementReport {
         return remedies.isEmpty ? nil : remedies.joined(separator: "; or ")
     }
 
-    /// What a queued task's last attempt could not fetch.
+    /// The wait reason if a queued task's last attempt could not fetch its files.
     var missingFiles: WaitReason? {
         MissingImage.wait(of: record, failures: [:])
             ?? missingInputs.map {
@@ -181,7 +180,7 @@ struct PlacementReport {
         return WaitReason(.turn, "no node has claimed the task yet\(detail)", remedy: remedy)
     }
 
-    /// What the reachable holder of a claimed task is fetching.
+    /// The wait reason while a claimed task's node is reachable and still fetching its files.
     var preparation: WaitReason? {
         if let wait = room.waitForVictims { return wait }
         guard let holder = record.latestAttempt?.node, let work = fetching(on: holder) else {
@@ -251,7 +250,7 @@ struct PlacementReport {
         return troubles(of: member)?.first(where: \.isShortage).map { "the node \($0.predicate())" }
     }
 
-    /// The programs outside Magpie that may hold the GPUs for which the task waits.
+    /// The fault that reports outside programs using the GPUs that the task waits for, if any.
     private func busyGPUs(on member: NodeStatus) -> MachineFault? {
         guard record.spec.resources.counts[ResourceCounts.gpu] > 0 else { return nil }
         return member.faults.first { $0.kind == .gpuBusy }
@@ -275,7 +274,7 @@ struct PlacementReport {
         return "the node has no room: its tasks (\(member.runningCount)) reserve too much"
     }
 
-    /// A shortage on this node that its peers cannot see.
+    /// Describes a resource shortage on this node that it does not advertise to peers.
     private var localShortage: String? {
         let stealer = scheduler.stealer
         if scheduler.failures.hasBackedOff(from: record.listedID) {

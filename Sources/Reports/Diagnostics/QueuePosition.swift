@@ -7,7 +7,7 @@ import Table
 ///
 /// It reads the whole table, so only `why` uses it, and lists never do.
 struct QueuePosition {
-    /// Another submitter with a smaller share, and its queued tasks of the same priority.
+    /// A submitter with a smaller dominant share, and its count of equal-priority queued tasks.
     private struct Rival {
         let name: String
         let share: Double
@@ -19,7 +19,7 @@ struct QueuePosition {
     private var rivals: [Rival] = []
     private var olderCount = 0
 
-    /// How many submitters the text names.
+    /// The most submitters listed in `text`.
     private static let namesMax = 5
 
     /// Finds what is ahead of `record`; `nil` if it is not waiting for its turn.
@@ -61,7 +61,7 @@ struct QueuePosition {
         .filter { $0.share < ownShare }.sorted { ($0.share, $0.name) < ($1.share, $1.name) }
     }
 
-    /// What is ahead, as a phrase; `nil` when nothing is.
+    /// Describes the tasks that are ahead in the queue; `nil` if there are none.
     var text: String? {
         var parts: [String] = []
         if higherCount > 0 { parts.append("\(Self.tasks(higherCount)) with a higher priority") }

@@ -12,7 +12,7 @@ package struct ResultCensus: Sendable {
     private let hasSeveralNodes: Bool
     private var lost: Set<TaskID> = []
     private var single: Set<TaskID> = []
-    /// The names of the sets whose current version each tree is.
+    /// Maps each tree to the names of the data sets that have it as their current version.
     private let sets: [BlobDigest: [String]]
     private var lostSets: [String] = []
     private var singleSets: [String] = []
@@ -41,7 +41,7 @@ package struct ResultCensus: Sendable {
         if copies == 1, hasSeveralNodes { singleSets += sets[tree] ?? [] }
     }
 
-    /// The findings for lost and single-copy results and sets.
+    /// The findings for results and data sets that are lost or have only one copy.
     package var findings: [ClusterHealth.Finding] {
         let lostFinding = finding(
             .resultsLost, lost, "are damaged, or on no reachable node",

@@ -6,10 +6,10 @@ import Table
 
 /// Explains how kept room and preemption affect a task's wait, from members' announcements.
 struct RoomReport {
-    /// How many nodes a sentence names.
+    /// The most names listed in one message.
     private static let namesMax = 4
 
-    /// The task, or the chunk that stands for its array.
+    /// The waiting task; for an array, a representative chunk.
     let record: TaskRecord
     /// The task or array for which this node keeps room, and its `KeptRoom.level`; this may be
     /// newer than what the node has announced.
@@ -46,7 +46,7 @@ struct RoomReport {
             timeLeft: timeUntilRoom(for: other, on: keepers))
     }
 
-    /// If the task was preempted, adds that and the time until there is room to `wait`.
+    /// If the task was preempted, extends `wait` with that fact and the time until room is free.
     func addingPreemption(to wait: WaitReason, members: [NodeID]) -> WaitReason {
         guard let task = record.latestAttempt?.reason.preempted?.task else { return wait }
         var wait = wait.prefixed("preempted for \(task); ")
@@ -96,7 +96,7 @@ struct RoomReport {
         node == membership.id ? favored?.task : membership.member(node)?.metadata.report?.keptRoom
     }
 
-    /// The aged priority of the task that a node keeps room for; known only for this node.
+    /// The priority, with aging, of the task that `node` keeps room for; `.min` for a peer.
     private func level(on node: NodeID) -> Int32 {
         favored.flatMap { node == membership.id ? Int32(clamping: $0.level) : nil } ?? .min
     }

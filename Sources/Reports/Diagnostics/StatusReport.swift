@@ -48,7 +48,7 @@ package enum StatusReport {
         }
     }
 
-    /// One task, with its attempts.
+    /// Builds a task's status, including its attempts.
     static func task(_ record: TaskRecord, _ membership: Membership) -> TaskStatus {
         let attempt = record.latestAttempt
         let isQueued = record.state == .queued
@@ -83,7 +83,7 @@ package enum StatusReport {
         return status
     }
 
-    /// One attempt.
+    /// Builds one attempt's status.
     static func attempt(
         _ row: AttemptRow, of record: TaskRecord, _ membership: Membership
     ) -> AttemptStatus {

@@ -15,10 +15,10 @@ package import Table
 package struct TroubleWatch: Sendable {
     /// How long a node may lack a lease, as after a start, before that is a problem.
     static let leaseGrace: Duration = .seconds(10)
-    /// How long a failed container creation or a rejected duplicate daemon is reported as a
-    /// problem; twice the longest backoff.
+    /// How long a problem stays reported after a container creation fails or a duplicate daemon is
+    /// rejected; twice the longest backoff.
     static let recentSpan: Duration = .seconds(120)
-    /// The minimum delay between an announcement and one that clears a problem.
+    /// How long after the previous announcement a problem's recovery may be announced.
     static let holdTime: Duration = .seconds(5)
 
     private var leaselessSince: Instant?
@@ -32,13 +32,13 @@ package struct TroubleWatch: Sendable {
 
     // MARK: Events
 
-    /// Follows whether containers can be created.
+    /// Records whether a container creation succeeded or failed.
     package mutating func note(_ event: CapacityEvent, at now: Instant) {
         if case .creationFailed = event { creationFailed = now }
         if case .containerCreated = event { creationFailed = nil }
     }
 
-    /// Another daemon with this node's key was told to stop.
+    /// Records that another daemon with this node's key was told to stop.
     package mutating func duplicateRefused(at now: Instant) { duplicateSeen = now }
 
     /// Samples the current state; call it at each housekeeping.
@@ -115,7 +115,7 @@ package struct TroubleWatch: Sendable {
         }
     }
 
-    /// Whether the node has no lease, or only an inherited one that allows no new claims.
+    /// Whether the node has no lease, or only an earlier daemon's, which allows no new claims.
     private static func lacksUsableLease(
         _ lock: LockNode, _ lease: LeaseKeeper, _ lifecycle: Lifecycle, at now: Instant
     ) -> Bool { !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims }

@@ -21,7 +21,7 @@ package final class WaitReport {
     let dispatcher: Dispatcher
     let clock: NodeClock
     let takesWork: Bool
-    /// Whether all members run a version that keeps unfetched results longer; others delete them.
+    /// Whether every node's version keeps unfetched results longer; older versions delete them.
     let isUpgraded: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
@@ -122,7 +122,7 @@ package final class WaitReport {
             sharedObstacles: shared.compactMap { $0?.reason }, ahead: position?.text)
     }
 
-    /// Why no reachable member seems able to run a queued task; `nil` if one is.
+    /// Why no reachable node seems able to run a queued task; `nil` if some node can.
     package func obstacleEverywhere(to id: TaskID) -> WaitReason? {
         guard let record = table.record(id), record.state == .queued else { return nil }
         let placement = placement(of: record)
@@ -130,7 +130,7 @@ package final class WaitReport {
             ?? doubt(about: record, placement)
     }
 
-    /// A task's status, with its standing wait.
+    /// A task's status, with a wait reason if its record and the lock alone provide one.
     package func status(of record: TaskRecord) -> TaskStatus {
         var status = StatusReport.task(record, membership)
         status.waitsFor = standingWait(of: record)?.reason
@@ -160,7 +160,7 @@ package final class WaitReport {
             ?? outlook.reservation(of: record)
     }
 
-    /// Why an array waits: its lowest open chunk's node is unreachable, or `--max-parallel`.
+    /// Why an array waits: `--max-parallel`, or its first open chunk is on an unreachable node.
     private func arrayWait(of record: TaskRecord) -> WaitReason? {
         guard record.spec.array != nil, let array = dispatcher.arrays.report(record.id) else {
             return nil
@@ -237,7 +237,7 @@ package final class WaitReport {
         return wait
     }
 
-    /// A limit that a queued task exceeds on its own.
+    /// The wait reason if a queued task alone exceeds one of its submitter's limits.
     private func lowLimit(for placement: PlacementReport) -> WaitReason? {
         let record = placement.record
         guard record.state == .queued, placement.arrayObstacle == nil else { return nil }
@@ -246,7 +246,7 @@ package final class WaitReport {
             needing: record.spec.total(record.demand(on: membership.id, membership)))
     }
 
-    /// A limit that a queued task exceeds together with its submitter's running ones.
+    /// The wait reason if a queued task plus its submitter's running tasks would exceed a limit.
     private func limitWait(of placement: PlacementReport) -> WaitReason? {
         let record = placement.record
         guard record.state == .queued else { return nil }

@@ -1,8 +1,8 @@
 /// How many tasks wait and run in the cluster, counting each array member.
 package struct QueueLength: Hashable, Sendable {
-    /// The tasks and members that wait.
+    /// The number of queued tasks and array members.
     package var queued: Int
-    /// The tasks and members that are claimed or running.
+    /// The number of claimed or running tasks and array members.
     package var running: Int
 
     /// Makes a length.

@@ -7,14 +7,14 @@ package struct SubmitterShares: Sendable {
     package struct Share: Sendable {
         /// The submitter's queued and running tasks and array members.
         package var length = QueueLength(queued: 0, running: 0)
-        /// The resources that its claimed and running tasks reserve.
+        /// The resources that the submitter's claimed and running tasks reserve.
         package var reserved = Resources.zero
     }
 
     /// The total capacity of all nodes, as the scheduler counts it.
     package let capacity: Resources
     let table: TableSnapshot
-    /// How many members of each open array wait.
+    /// The number of queued array members in each unfinished array.
     let queuedMembers: [TaskID: Int]
 
     /// Captures the inputs for computing the shares.

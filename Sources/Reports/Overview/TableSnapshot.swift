@@ -11,7 +11,7 @@ package struct TableSnapshot: Sendable {
     let runningArrays: Set<TaskID>
     /// The ended tasks with unfetched results.
     let awaited: Set<TaskID>
-    /// The members' names.
+    /// Each node's name.
     let names: [NodeID: String]
 
     /// Captures the records, and some node state that goes with them.
@@ -39,7 +39,7 @@ package struct TableSnapshot: Sendable {
         return state == .queued && runningArrays.contains(record.id) ? .running : state
     }
 
-    /// The members that have this name or ID.
+    /// The nodes with this name or ID.
     func nodes(named name: String) -> Set<NodeID> {
         Set(names.filter { $0.value == name || "\($0.key)" == name }.keys)
     }

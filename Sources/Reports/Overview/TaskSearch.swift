@@ -25,13 +25,13 @@ package struct TaskSearch: Hashable, Sendable {
     package struct Match: Sendable {
         /// The task.
         package let id: TaskID
-        /// When it ended; `nil` until its state is terminal.
+        /// When the task ended; `nil` until its state is terminal.
         package let ended: WallTime?
     }
 
     /// The most words in one search.
     package static let wordsMax = 16
-    /// The longest word, in bytes; a label fits.
+    /// The longest search word, in bytes; long enough for any label.
     package static let wordSizeBytesMax = 255
     /// How much of each command is searched, in bytes.
     static let commandSizeBytesMax = 4_096

@@ -8,14 +8,14 @@ package struct Timeline: Sendable {
     package struct Query: Sendable {
         /// The period, inclusive.
         package var period: ClosedRange<WallTime>
-        /// The most attempts; those that ended last are kept.
+        /// The most attempts to return; the most recently ended are preferred.
         var limit: Int
         /// Only attempts on the node with this name or ID.
         package var node: String?
         /// Only attempts of this submitter's tasks.
         package var submitter: String?
 
-        /// Asks for all nodes and submitters.
+        /// Makes a query without a node or submitter filter.
         package init(period: ClosedRange<WallTime>, limit: Int) {
             self.period = period
             self.limit = limit
@@ -28,21 +28,21 @@ package struct Timeline: Sendable {
         let record: TaskRecord
         /// The chunk's number; `nil` for other tasks.
         package let chunk: Int?
-        /// The node that claimed it.
+        /// The node that claimed the attempt.
         package let node: NodeID
         /// The attempt's number within its task or chunk, from 1.
         package let number: Int
         /// The attempt's state.
         package let state: TaskState
-        /// When its program started, or else when it was claimed.
+        /// When the attempt's program started, or else when the attempt was claimed.
         package let start: WallTime
-        /// When it ended; `nil` while it goes on.
+        /// When the attempt ended; `nil` while it runs.
         package let end: WallTime?
-        /// Whether its node never reported the end.
+        /// Whether `end` is an estimate, because the attempt's node never reported one.
         package let isEndEstimated: Bool
-        /// Whether it was stopped for another task.
+        /// Whether the attempt was preempted by another task.
         package var isPreempted = false
-        /// Its rank, if the task runs on several nodes.
+        /// The attempt's rank, if the task runs on several nodes.
         package var rank: Int?
         /// Whether the attempt is only claimed, or was canceled before its program started.
         package var isUnstarted = false
@@ -61,18 +61,18 @@ package struct Timeline: Sendable {
     package private(set) var omittedCount = 0
     /// Whether some result pages went unread; their chunks are not in `omittedCount` either.
     package private(set) var isIncomplete = false
-    /// The members' names.
+    /// Each node's name.
     package let names: [NodeID: String]
 
     private let query: Query
     private let nodes: Set<NodeID>?
-    /// The greatest recency among the omitted attempts.
+    /// The latest end time (`recency`) among the omitted attempts.
     private var cutoff: Int64?
 
-    /// How many result pages are decoded, newest first; they hold a quarter of a million chunks.
+    /// The most result pages that are decoded, newest first; about 250,000 chunks.
     static let pagesMax = 1_024
 
-    /// Finds the attempts.
+    /// Collects the attempts that match `query`.
     package init(_ query: Query, in table: TableSnapshot) {
         self.init(query, in: table, pagesMax: Timeline.pagesMax)
     }

@@ -4,9 +4,9 @@ import Model
 import Scheduling
 import Table
 
-/// Reports the room for a queued multi-node task, and its latest start time.
+/// Reports the capacity available to a queued multi-node task, and when it starts at the latest.
 struct OutlookReport {
-    /// How many tasks a sentence names.
+    /// The most tasks listed in one message.
     private static let namesMax = 3
 
     let plan: RankPlan
@@ -41,7 +41,7 @@ struct OutlookReport {
             remedy: "end one of those, add nodes, or ask for less")
     }
 
-    /// The wait of a task for which room is kept.
+    /// The wait reason for a task that has kept room.
     func reservation(of task: TaskRecord) -> WaitReason? {
         guard let outlook = plan.outlooks[task.id], let reservation = outlook.reservation,
             outlook.roomCount < task.spec.rankCount

@@ -3,7 +3,7 @@ import Model
 import Table
 
 extension PlacementReport {
-    /// Why the members that can run a task are too few for its ranks.
+    /// The wait reason if fewer nodes can run the task than it has ranks.
     var lackOfNodes: WaitReason? {
         guard record.spec.leadsRanks else { return nil }
         let nodes = reachable.map { (name: $0.name, reasons: obstacles(on: $0)) }

@@ -14,7 +14,7 @@ package struct RankReport {
         context = dispatcher.rankContext(table, membership)
     }
 
-    /// The ranks of a task's newest attempt; after its end, those of the last one that ran.
+    /// The ranks of a task's newest attempt; for an ended task, of the last attempt that ran.
     func statuses(of task: TaskRecord) -> [RankStatus] {
         let ran = task.state == .canceled ? task.attempts.last { $0.started != nil } : nil
         let newest = task.state == .queued ? nil : (ran ?? task.latestAttempt)?.token
@@ -42,7 +42,7 @@ package struct RankReport {
         }
     }
 
-    /// Warns if an ended task's checkpoint covers only rank 0, which 0.3.0 did not record.
+    /// Warns if an ended task's checkpoint covers only rank 0; release 0.3.0 stored no warning.
     func remark(on task: TaskStatus) -> CheckpointRemark? {
         guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
         else { return nil }

@@ -2,23 +2,23 @@ package import Model
 
 /// One rank in one attempt of a task that runs on several nodes.
 package struct RankStatus: Hashable, Sendable {
-    /// How far a rank has come; the raw values are part of the API.
+    /// A rank's lifecycle state; the raw values are part of the API.
     package enum State: String, Hashable, Sendable, CaseIterable {
-        /// No node has claimed it.
+        /// No node has claimed the rank.
         case waiting
-        /// Its node fetches the inputs, waits for the other ranks, or creates the container.
+        /// The rank's node fetches inputs, waits for the other ranks, or creates the container.
         case claimed
-        /// Its container waits for those of the other ranks.
+        /// The rank's container exists, and waits for the other ranks' containers.
         case ready
-        /// Its program runs.
+        /// The rank's program runs.
         case running
-        /// Its program exited with code zero.
+        /// The rank's program exited with code zero.
         case complete
-        /// Its program failed, or could not start.
+        /// The rank's program failed, or could not start.
         case failed
-        /// It was stopped with the task, or because of another rank.
+        /// The rank was stopped with its task, or because of another rank.
         case stopped
-        /// Its node or rank 0's was lost or drained.
+        /// The node of this rank or of rank 0 was lost or drained.
         case lost
     }
 

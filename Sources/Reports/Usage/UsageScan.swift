@@ -25,7 +25,7 @@ package struct UsageScan: Sendable {
     private struct ArrayCursor: Sendable {
         let id: TaskID
         var page = 0
-        /// The members whose chunks ended before the period.
+        /// Counts by state the array members whose chunks ended before the report's period.
         var earlier: [TaskState: Int] = [:]
     }
 
@@ -72,7 +72,7 @@ package struct UsageScan: Sendable {
         }
     }
 
-    /// Adds an array's chunks page by page, then its members; `false` if the budget ends first.
+    /// Adds an array's usage and member counts; `false` if this step's `budget` runs out first.
     private mutating func add(
         array record: TaskRecord, _ report: ArrayReport, _ table: TaskTable, _ budget: inout Int
     ) -> Bool {
@@ -111,7 +111,7 @@ package struct UsageScan: Sendable {
                 entries.first?.position == number - first ? entries.popFirst()?.result : nil
             let row = table.chunkRow(ChunkID(array: record.id, number: number))
             let attempts = UsageScan.attempts(row, result)
-            // Pages store no close time; using the start makes an unended attempt last 0 s.
+            // Result pages store no close time; use the start, so an unended attempt counts 0 s.
             let closed = row?.closed ?? result?.started
             sum.add(attempts, of: spec, closed: closed, in: period, now: now)
             guard period.isAfter(attempts.last?.ended ?? closed),
@@ -132,7 +132,7 @@ package struct UsageScan: Sendable {
         return kept.filter { $0.token ?? token < token } + [UsedAttempt(result)]
     }
 
-    /// The states of the members of a chunk that has ended, as `ArrayProgress` counts them.
+    /// Counts an ended chunk's array members by state, as `ArrayProgress` does.
     private static func members(of outcome: TaskOutcome, count: Int) -> [TaskState: Int] {
         guard outcome.kind == .failed else { return [outcome.kind.phase.state: count] }
         let bitmap = outcome.reason.outputs.failedMembers

@@ -3,9 +3,9 @@ package import Table
 
 /// The time that a usage report covers: from `since` up to, but not including, `until`.
 package struct UsagePeriod: Hashable, Sendable {
-    /// Its start; `nil` for the start of the kept history.
+    /// The period's start; `nil` for the start of the retained history.
     package var since: WallTime?
-    /// Its end; `nil` for none.
+    /// The period's end; `nil` if it is open-ended.
     package var until: WallTime?
 
     /// Makes a period; by default it covers all time.
@@ -51,7 +51,7 @@ package struct UsageTotals: Hashable, Sendable {
     package var resourceSeconds: [String: Double] = [:]
     /// How many attempts have no recorded end, and are counted until their latest possible end.
     package var estimatedAttempts = 0
-    /// How many attempts are no longer kept, and count for nothing.
+    /// How many attempts are missing from the totals, because they are no longer recorded.
     package var missingAttempts = 0
 
     /// Adds the kept attempts of one task or chunk, which are in order of their tokens.
@@ -73,12 +73,12 @@ package struct UsageTotals: Hashable, Sendable {
         guard let last = attempts.last, last.number > 1, !period.isAfter(last.claimed) else {
             return
         }
-        // Count distinct numbers, since a claim that never ran reuses the previous one.
+        // Count distinct attempt numbers, since a claim that never ran reuses the last number.
         let numbers = Set(attempts.map(\.number)).subtracting([0])
         missingAttempts += Int(numbers.max() ?? 0) - numbers.count
     }
 
-    /// Adds `seconds` of an attempt; `share` is that fraction of its run time.
+    /// Adds an attempt's usage over `seconds`, which are the fraction `share` of its run time.
     private mutating func add(
         _ spec: TaskSpec, _ usage: ResourceUsage?, seconds: Double, share: Double
     ) {

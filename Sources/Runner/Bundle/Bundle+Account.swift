@@ -33,7 +33,7 @@ extension BundleWriter {
         guard let account = plan.spec.account else { return }
         try checkVolumes(plan.volumeSources, for: account)
         let directory = plan.spec.workingDirectory ?? "/"
-        // If the directory is not in the host's root, the task's layer gets it: no check.
+        // A directory missing from the root is created in the task's layer, and needs no check.
         let isInRoot = isRootOnHost && RootTree(plan.lower).entry(directory) != nil
         do {
             try plan.tree.checkAccountReaches(

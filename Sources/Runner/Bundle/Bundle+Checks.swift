@@ -6,7 +6,7 @@ import Model
 /// A failure has exit code 127 for a missing program, 126 for one that cannot be executed, and 125
 /// for something that this node does not provide.
 extension BundleWriter {
-    /// Checks all but the program, which may be among files that are not unpacked yet.
+    /// Checks the plan except for its program, whose file may not be unpacked yet.
     func checkSettings(_ plan: ContainerPlan) throws(ContainerFailure) {
         do {
             try checkAll(plan)

@@ -49,7 +49,7 @@ extension BundleWriter {
         let options = ["bind", "rw", "rprivate", "nosuid", "nodev"]
         var mounts: [OCIConfiguration.Mount] = []
         if home.isInWork, let folder = home.folder {
-            // The project must not show the home's files, which it does not have on the user's machine.
+            // Hide the home folder in `/work`, since the user's local project lacks it.
             let inside = "\(TaskFiles.directory)/\(TaskFiles.homeFolder)"
             mounts = [
                 mount(Files.path(folder), "bind", paths.homePin, options),
@@ -62,7 +62,7 @@ extension BundleWriter {
         return mounts
     }
 
-    /// Repeats `/work`, and every mount below it, at the project's own path.
+    /// Mounts `/work` and its submounts a second time, at the submitter's project path.
     private func mountingProjectTwice(_ mounts: [OCIConfiguration.Mount], _ plan: ContainerPlan)
         -> [OCIConfiguration.Mount]
     {

@@ -9,7 +9,7 @@ struct BundleWriter {
 
     /// The OOM score of tasks without a reservation, so that the kernel kills them first.
     private static let unreservedOOMScore = 1_000
-    /// How far each member's OOM score is above `magpie-chunk`'s, so that members die first.
+    /// How far array members' OOM scores exceed `magpie-chunk`'s, so that they are killed first.
     private static let memberOOMScoreLead = 100
 
     init(configuration: RunnerConfiguration, cgroups: Cgroups) throws(RunnerError) {
@@ -18,7 +18,7 @@ struct BundleWriter {
         seccomp = try SeccompProfile(path: configuration.seccompProfile)
     }
 
-    /// Looks up what a spec names on this node.
+    /// Resolves a spec's root file system, volumes and user on this node.
     ///
     /// - Parameters:
     ///   - spec: A spec whose image is already unpacked.

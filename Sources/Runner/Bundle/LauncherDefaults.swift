@@ -50,7 +50,7 @@ enum LauncherDefaults {
 }
 
 extension TaskSpec {
-    /// Its `--cpus`, rounded up; `nil` if it has no CPU limit.
+    /// The task's `--cpus`, rounded up; `nil` if it has no CPU limit.
     var namedCoreCount: Int? {
         unnamedLimits.contains(.cpu) ? nil : max(1, (Int(resources.cpuMillis) + 999) / 1_000)
     }

@@ -5,7 +5,7 @@ import Seccomp
 ///
 /// crun accepts it in an annotation, which saves 2 to 3 ms of compiling per container.
 struct SeccompFilter {
-    /// The instructions, as the kernel reads them.
+    /// The compiled BPF program.
     let program: [UInt8]
 
     /// The annotation that passes the filter to crun; other runtimes compile the rules themselves.
@@ -13,7 +13,7 @@ struct SeccompFilter {
     /// Source: crun(1), "run.oci.seccomp_bpf_data".
     static let annotation = "run.oci.seccomp_bpf_data"
 
-    /// How long a program may be, in bytes: the kernel takes 4,096 instructions.
+    /// The largest BPF program, in bytes; the kernel allows 4,096 instructions.
     private static let sizeBytesMax = 4_096 * 8
 
     /// Compiles an OCI configuration's `linux.seccomp` object for the architectures it names.

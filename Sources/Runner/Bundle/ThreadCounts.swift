@@ -32,7 +32,8 @@ enum ThreadCounts {
         return names.filter { !has($0, spec.environment) }
     }
 
-    /// Drops the `annotated` defaults that would override an exec session's `OMP_NUM_THREADS`.
+    /// Drops the default thread counts, listed in `annotated`, that would override an exec
+    /// session's `OMP_NUM_THREADS`.
     static func yielding(_ settings: [String], to session: [String], annotated: String) -> [String]
     {
         guard has(openMP, session) else { return settings }

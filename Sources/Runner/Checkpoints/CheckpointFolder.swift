@@ -8,18 +8,18 @@ struct CheckpointFolder: Sendable {
     let work: WorkFolder
     private var scope: CheckpointScope
     let interval: Duration
-    /// Where the container has `/work`, with all links resolved.
+    /// The path of `/work` in the container, with all symlinks resolved.
     private let mountPoint: String
     /// The checkpoint that was restored; `nil` if none was, or if `isFromRelease3`.
     let startTree: BlobDigest?
     /// Whether release 0.3.0 made the container, and recorded only its settings.
     let isFromRelease3: Bool
 
-    /// The directory of the records, which the task cannot access.
+    /// The directory of the daemon's checkpoint state files, which the task cannot access.
     var records: String { Self.records(of: work) }
     /// The file that holds the last scan's `OpenFileRecord`.
     private var openFile: String { "\(records)/open" }
-    /// The file with the last stored or restored folder version, and its tree.
+    /// The file that records the last stored or restored tree, and the folder version it matches.
     private var storedFile: String { "\(records)/stored" }
     /// A marker file, created when the node first asks the program to stop.
     private var stopMark: String { "\(records)/stop" }
@@ -56,7 +56,7 @@ struct CheckpointFolder: Sendable {
     /// The topmost stored folders; the root means all of `/work`.
     var paths: [TreePath] { scope.paths }
 
-    /// The folders that the user named, which may include the root.
+    /// The `--checkpoint` folders, which may include `/work` itself.
     var namedPaths: [TreePath] { scope.namedPaths }
 
     /// Whether live sync also stores the rest of `/work`.
@@ -131,7 +131,7 @@ struct CheckpointFolder: Sendable {
         }
     }
 
-    /// Sets `options` to pack the changes that are not ignored, and mark deleted and ignored paths.
+    /// Configures `options` to pack the non-ignored changes, and to list deleted and ignored paths.
     private func select(_ changes: PackSelection, in top: String, _ options: inout PackOptions)
         throws
     {

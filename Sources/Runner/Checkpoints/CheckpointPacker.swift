@@ -79,7 +79,7 @@ struct CheckpointPacker: Sendable {
 }
 
 extension CheckpointFailure {
-    /// The failure for a folder that is not quiet because of `file`.
+    /// The checkpoint failure to report when `file` is still being written.
     static func busy(_ file: TreePath, _ what: String) -> CheckpointFailure {
         CheckpointFailure(.busy, detail: "\(FileTreeError.quoted("\(file)")) \(what)")
     }

@@ -1,13 +1,14 @@
 import FileTrees
 import Model
 
-/// What a task's checkpoints cover of `/work`.
+/// The parts of `/work` that a task's checkpoints cover.
 struct CheckpointScope: Sendable {
-    /// The folders that the user named, which may include the root.
+    /// The `--checkpoint` folders, which may include `/work` itself.
     let namedPaths: [TreePath]
     /// Whether live sync also stores the rest of `/work`.
     let hasLiveSync: Bool
-    /// The topmost named folders below the root, in order: each is stored and replaced as a whole.
+    /// The outermost `--checkpoint` folders below `/work`, sorted; each is stored and replaced
+    /// whole.
     let wholePaths: [TreePath]
 
     init(_ spec: CheckpointSpec) throws {
@@ -25,7 +26,7 @@ struct CheckpointScope: Sendable {
         }
     }
 
-    /// Whether all changes to the inputs are stored.
+    /// Whether checkpoints cover every change in `/work`, not just some folders.
     var coversWork: Bool { hasLiveSync || namedPaths.contains(.root) }
 
     /// The topmost folders that are covered.

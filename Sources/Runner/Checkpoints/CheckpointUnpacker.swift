@@ -63,7 +63,7 @@ struct CheckpointUnpacker {
         ].compactMap { $0 }
     }
 
-    /// Removes a named folder, or the file or link that is in the way of it.
+    /// Removes a `--checkpoint` folder, or a file or symlink that blocks its path.
     private func clear(_ path: TreePath, in top: String, _ replaced: inout PathTally) throws {
         let before = try FolderSurvey(of: [path], in: top)
         if before.hasFiles || before.finding == .notFolder { replaced.add(path) }

@@ -26,7 +26,7 @@ final class CheckpointWatch: @unchecked Sendable {
     /// The reply to a request interrupted by the container's end.
     static let abandoned = CheckpointResult.notStored(CheckpointFailure(.interrupted))
 
-    /// The quiet time required at first; a short interval lowers it.
+    /// The longest write-free time required before a checkpoint; less with a short interval.
     private static let quietTimeMax: Duration = .seconds(2)
     /// The shortest and longest delay between two scans.
     private static let pauses: ClosedRange<Duration> = .milliseconds(100) ... .seconds(10)
@@ -39,7 +39,7 @@ final class CheckpointWatch: @unchecked Sendable {
     private let paths: ContainerPaths
     private let packer: CheckpointPacker
     private let activity: FolderActivity
-    /// The journal of moves in the folder; only for a rank.
+    /// Records renames and removals in the checkpoint folder; `nil` unless this is a rank.
     private let journal: FolderJournal?
     /// The watcher used instead of `activity` for a live-sync task.
     private let liveSync: LiveSyncWatch?
@@ -47,7 +47,7 @@ final class CheckpointWatch: @unchecked Sendable {
     private let queue = DispatchQueue(label: "magpie.checkpoint")
     /// The pending request; `queue` guards this and the fields below.
     private var request: Request?
-    /// The rank's part that was last read, and the scan that preceded the read.
+    /// The tree last packed from this rank's folder, and the scan made just before packing.
     private var reading: (part: BlobDigest, look: FolderActivity.Look)?
     private var isClosed = false
     private var quietTime: Duration

@@ -8,10 +8,10 @@ final class FolderActivity: Sendable {
     struct Look {
         /// A scan of the folder that lists open files and logs separately.
         let survey: FolderSurvey
-        /// The open files, including any that a dead launcher worker may have been writing.
+        /// The files open for writing, plus any that a dead worker may have been writing.
         let open: OpenFileRecord
         let mapped: Set<TreePath>
-        /// For how long nothing but logs has changed.
+        /// How long the folder has been unchanged, ignoring log files.
         let quietTime: Duration
     }
 
@@ -79,7 +79,7 @@ final class FolderActivity: Sendable {
         }
     }
 
-    /// Whether the file that was open may have been closed by a worker's death.
+    /// Whether a file last seen open may be closed only because a worker process died.
     private static func wasAbandoned(
         _ open: OpenFileRecord, _ survey: FolderSurvey, _ workers: WorkerRecord?
     ) -> Bool {
@@ -88,7 +88,7 @@ final class FolderActivity: Sendable {
             && workers?.firstLoss(affecting: seen, includingAccepted: false) != nil
     }
 
-    /// The last changed file, if the folder was not quiet when a worker died.
+    /// The last changed file, if a worker process died while the folder was being written.
     private static func interruptedFile(_ survey: FolderSurvey, _ workers: WorkerRecord?)
         -> TreePath?
     {

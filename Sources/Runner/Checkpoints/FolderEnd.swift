@@ -5,11 +5,11 @@ import Model
 struct FolderEnd {
     /// A scan of the folder as the program left it, with logs listed separately.
     let survey: FolderSurvey
-    /// Whether the folder is trusted, because the program or its workers exited voluntarily.
+    /// Whether the folder counts as consistent, since the program or its workers exited unforced.
     ///
-    /// On a rank that runs only a launcher's workers, their exit codes are known only after a stop.
+    /// On a rank that only hosts a launcher's workers, exit codes are known only after a stop.
     let isTrusted: Bool
-    /// The earliest of the program's stop, its exit and a worker's death; `nil` if unknown.
+    /// The earliest of the stop request, the program's exit and a worker's death; `nil` if unknown.
     let cut: WallTime?
     /// Whether the node had asked the program to stop.
     let wasStopped: Bool
@@ -31,7 +31,7 @@ struct FolderEnd {
             switch occasion {
             case .periodic, .exited: workers?.isExitCodeBlind != true && !RankFolder(paths).isIdle
             case .failed: workers == nil && (stop == nil || open.unfinished == nil)
-            // The stop signal kills a shell only after its children, whose exit is what counts.
+            // The stop signal kills a shell only after its children, so judge by how they exited.
             case .killed: notes.haveChildrenExited && workers == nil
             }
         // A script that exits on the stop signal may leave a child that was still writing.

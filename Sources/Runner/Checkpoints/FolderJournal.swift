@@ -9,7 +9,7 @@ import Model
 /// daemon ran during a rename, only the new name is known. A rename beyond `watchesMax` is missed,
 /// so the merge does not move other ranks' files along.
 final class FolderJournal: @unchecked Sendable {
-    /// How many folders are watched, those nearest to the top first.
+    /// The most folders that are watched; shallower folders take precedence.
     static let watchesMax = 4_096
 
     private static let events = UInt32(IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO)

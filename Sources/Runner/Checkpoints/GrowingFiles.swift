@@ -27,7 +27,7 @@ struct GrowingFiles {
     private static let sampleSizeBytes: UInt64 = 16 << 10
 
     private let folder: CheckpointFolder
-    /// The file that saves the logs' marks, for the final checkpoint and a restarted daemon.
+    /// The file that saves each log's last seen state, for the final checkpoint and restarts.
     private let recordFile: String
     private var files: [TreePath: File] = [:]
 

@@ -21,7 +21,7 @@ struct LiveSyncPacker: Sendable {
     /// How long before a kill a file may have been opened without any scan seeing it.
     private static let unseenTime = LiveSyncWatch.pause + CheckpointPacker.quietTimeMin
 
-    /// Fails without live sync, or if `--checkpoint` covers all of `/work`.
+    /// Makes a packer; `nil` without live sync, or if `--checkpoint` covers all of `/work`.
     init?(_ folder: CheckpointFolder, _ packer: CheckpointPacker) {
         guard folder.hasLiveSync, !folder.namedPaths.contains(.root) else { return nil }
         (self.folder, self.packer) = (folder, packer)
@@ -29,7 +29,7 @@ struct LiveSyncPacker: Sendable {
 
     private var namedPaths: [TreePath] { folder.namedPart?.paths ?? [] }
 
-    /// Walks the files; blocks.
+    /// Scans the metadata of the files outside the `--checkpoint` folders; blocks.
     func look(open: Set<TreePath>) throws -> LiveSyncScan {
         let named = namedPaths
         return try LiveSyncScan(

@@ -3,14 +3,14 @@ import Model
 
 /// One metadata-only scan of the files that live sync stores individually.
 struct LiveSyncScan {
-    /// The task's own entries; a folder's size and times are left out as redundant.
+    /// The status of each path that the task wrote; folders omit their redundant size and times.
     private var entries: [TreePath: FileStatus] = [:]
     /// The files that are open for writing.
     let open: Set<TreePath>
     /// A digest that reflects every change, except to the content of `open` files.
     let version: BlobDigest
 
-    /// Walks the task's own files, without the folders that are stored as a whole.
+    /// Scans the files that the task wrote, except in the folders `whole`.
     init(of work: WorkFolder, without whole: [TreePath], open: Set<TreePath>) throws {
         var (entries, hasher) = ([TreePath: FileStatus](), BlobHasher())
         var options = PackOptions()

@@ -12,7 +12,7 @@ final class LiveSyncWatch: @unchecked Sendable {
     private let packer: LiveSyncPacker
     private let writers: LiveSyncWriters
     private let named: FolderActivity?
-    /// When the `--checkpoint` folders are next due; only `store` uses it.
+    /// When the `--checkpoint` folders must next be stored; only `store` accesses this.
     private var due: ContinuousClock.Instant
 
     init(_ packer: LiveSyncPacker, processes: @escaping @Sendable () -> [pid_t]) {

@@ -4,12 +4,12 @@ import FileTrees
 struct OpenFileRecord: Equatable {
     /// The log files: those open for a whole checkpoint interval.
     var logs: Set<TreePath> = []
-    /// Any one open file that is not a log.
+    /// An arbitrary non-log file that was open for writing, and so may be half-written.
     var unfinished: TreePath?
     /// When `unfinished` was seen, by the clock that timestamps files.
     var seenNanoseconds: Int64 = 0
 
-    /// The time, `unfinished` and the logs, with NUL bytes between them.
+    /// The encoded record: the time, `unfinished` and `logs`, separated by NUL bytes.
     var bytes: [UInt8] {
         let fields = [Array("\(seenNanoseconds)".utf8), unfinished?.bytes ?? []]
         return Array((fields + logs.sorted().map(\.bytes)).joined(separator: [0]))

@@ -17,7 +17,7 @@ struct OpenWriters {
         for process in processes {
             _ = Files.forEachEntry(in: "/proc/\(process)/fd") { number, _ in
                 let link = "/proc/\(process)/fd/\(number)"
-                // The link's own mode says how the file was opened.
+                // The mode of the `/proc` fd symlink shows whether the file is open for writing.
                 guard let status = Files.status(link), status.st_mode & S_IWUSR != 0,
                     let path = inFolder(Self.target(of: link))
                 else { return }
@@ -38,7 +38,7 @@ struct OpenWriters {
         Descriptor.workingDirectory.linkTarget(of: FileName(link)) ?? []
     }
 
-    /// Reads a line such as `7f00-7f10 rw-s 00000000 00:2a 17   /work/ckpt/weights`.
+    /// The path in a `/proc/PID/maps` line, if that is a writable shared mapping.
     private static func writableFile(_ line: ArraySlice<UInt8>) -> [UInt8]? {
         let rights = line.drop { $0 != UInt8(ascii: " ") }.dropFirst().prefix(4)
         guard rights.contains(UInt8(ascii: "w")), rights.last == UInt8(ascii: "s") else {

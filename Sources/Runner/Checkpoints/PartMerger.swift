@@ -9,7 +9,7 @@ struct PartMerger {
     /// The directory of saved merge states (`SharedFolder.Memory`), one per recent tree.
     private var rounds: String { "\(folder.records)/rounds" }
 
-    /// Merges the parts into the request's previous tree; blocks.
+    /// Merges the ranks' checkpoint parts into the previous checkpoint; blocks.
     func merge(
         _ round: CheckpointRequest.Parts, _ request: CheckpointRequest,
         remark: CheckpointRemark? = nil
@@ -33,8 +33,8 @@ struct PartMerger {
                     let remark = CheckpointRemark(.rankZeroOnly, detail: "the node of rank \(rank)")
                     return merge(alone, request, remark: remark)
                 }
-                // A part without an initial listing is rank 0's whole folder. Discard the earlier
-                // state, or files that were deleted since would remain.
+                // A part that lists no pre-existing files is rank 0's whole folder. Discard the
+                // earlier merge state, or files that were deleted since would remain.
                 if part.notes.initial == nil { shared = SharedFolder(after: nil) }
                 try shared.add(part, of: rank, from: reader)
                 ends.add(part.notes.end, of: rank, hasWritten: shared.writers.contains(rank))

@@ -12,13 +12,13 @@ struct PartPacker: Sendable {
 
     /// The file with the `RankPart.Notes` recorded before the program started.
     private var startFile: String { "\(folder.records)/part-start" }
-    /// A marker file for rank 0, whose part also has the initial files.
+    /// A file that marks rank 0, whose part also includes files unchanged since the start.
     private var leaderMark: String { "\(folder.records)/part-leader" }
 
-    /// When `prepare` ran; `nil` for a non-rank, or one that an older release started.
+    /// When `prepare` ran; `nil` if the container is no rank, or an older release started it.
     var prepared: WallTime? { Files.written(startFile) }
 
-    /// Notes what the folder holds before the program starts; reads no file.
+    /// Records the metadata of the files in the checkpoint folder before the program starts.
     func prepare(isLeader: Bool) {
         var initial: [TreePath: EntryVersion] = [:]
         var options = PackOptions()
@@ -26,7 +26,7 @@ struct PartPacker: Sendable {
             if folder.contains(path) { initial[path] = EntryVersion(status) }
             return .descend
         }
-        // An empty or unreadable folder has no initial entries.
+        // Ignore errors: an empty or unreadable folder simply has no files to record.
         _ = try? folder.pack(into: blobs.writer(for: .outputs), options: options)
         var notes = RankPart.Notes()
         notes.initial = initial
@@ -34,7 +34,7 @@ struct PartPacker: Sendable {
         try? Files.replace(startFile, with: notes.encoded)
     }
 
-    /// Packs the folder with its notes; the journal must have been flushed.
+    /// Packs the folder with its `RankPart.Notes`; flush the `FolderJournal` first.
     func pack(into writer: TreeWriter, options: PackOptions, end: RankPart.End? = nil) throws
         -> FileTree
     {
@@ -64,7 +64,7 @@ struct PartPacker: Sendable {
         return try RankPart(listing, notes).write(into: writer)
     }
 
-    /// The non-empty folders beside the checkpoint or its parents that the rank has changed.
+    /// The non-empty folders that the rank changed next to a checkpoint folder or its ancestors.
     private var outside: Set<TreePath> {
         guard let start = prepared else { return [] }
         var found: Set<TreePath> = []

@@ -2,7 +2,7 @@ import FileTrees
 import Glibc
 import Model
 
-/// The files restored from rank 0's checkpoint on another rank.
+/// The files that a rank other than 0 restored from rank 0's checkpoint.
 ///
 /// If unchanged, they are left out of that rank's outputs, so as not to clash with rank 0's.
 struct RestoredFiles {

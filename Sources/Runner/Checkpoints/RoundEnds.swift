@@ -28,7 +28,7 @@ struct RoundEnds {
 
     mutating func add(lost number: Int) { lost = lost ?? number }
 
-    /// Why the folders may hold half a save; `nil` when they are whole.
+    /// Why the ranks' folders may hold an incomplete checkpoint; `nil` if they are consistent.
     var doubt: CheckpointFailure? {
         if let lost { return Self.interrupted("rank \(lost) has left no folder") }
         if hasLauncher, ranks.first?.number == 0, ranks.first?.end.trust == .success { return nil }

@@ -19,7 +19,7 @@ struct ChunkResults {
     /// How many members of an ended chunk have failed for lack of memory; blocks.
     func outOfMemoryCount() -> Int { endOfLog()?.ends.count { $0?.cause == .outOfMemory } ?? 0 }
 
-    /// Lists the output files that a chunk's members overwrote among each other; blocks.
+    /// Lists the output files that one array member of a chunk wrote and another overwrote; blocks.
     func overwrittenFiles(among outputs: FileTree?, in blobs: BlobStore) -> String? {
         guard let outputs, let log = endOfLog(), !log.overwritten.isEmpty else { return nil }
         let overwritten = Set(log.overwritten)
@@ -32,7 +32,7 @@ struct ChunkResults {
         return files.text
     }
 
-    /// Parses the end of a container's log, if it ran several members.
+    /// Parses the end of a container's log, if the container ran several array members.
     private func endOfLog() -> ChunkLog? {
         guard let count = paths.memberCount else { return nil }
         let reader = LogReader(directory: paths.log)

@@ -4,10 +4,10 @@ import Model
 extension ContainerPlan {
     /// Where `magpie-chunk` is mounted: in `/dev`, so that it hides no file of the image.
     static let chunkProgramTarget = "/dev/.magpie-chunk"
-    /// Where the list of members is mounted.
+    /// The container path of the file that lists the chunk's array members.
     static let memberFileTarget = "/dev/.magpie-members"
 
-    /// Whether the program varies by member, and so can't be checked in advance.
+    /// Whether the program varies by array member, and so can't be checked in advance.
     var hasEntryAsProgram: Bool {
         spec.chunk?.entries != nil && spec.command.first == ArrayEntries.placeholder
             || MemberTemplate(spec)?.variesProgram == true

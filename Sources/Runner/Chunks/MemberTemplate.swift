@@ -2,7 +2,7 @@ import Model
 
 /// Substitutes a member's entry, index or grid values in an array's arguments and environment.
 struct MemberTemplate {
-    /// One member's substituted arguments and variables.
+    /// One array member's arguments and variables, after substitution.
     struct Edits {
         /// The arguments that had a placeholder, with their positions.
         var words: [(position: Int, text: [UInt8])] = []
@@ -16,11 +16,11 @@ struct MemberTemplate {
     /// The variables that may have a placeholder.
     private let settings: [String]
 
-    /// How much text a member's values may add; Linux's limit for a single argument.
+    /// The most bytes that substitution may add per array member; Linux's limit for one argument.
     static let sizeBytesMax = 128 << 10
     private static let braces = Array(ArrayEntries.placeholder.utf8)
 
-    /// Fails if the spec needs no template: only arguments that are exactly `{}` change.
+    /// Makes a chunk's template; `nil` if only whole `{}` arguments need replacing.
     init?(_ spec: TaskSpec) {
         guard spec.chunk != nil, spec.replacesInWords || !spec.grid.isEmpty else { return nil }
         (self.spec, grid) = (spec, try? Grid(spec.grid))
@@ -29,10 +29,10 @@ struct MemberTemplate {
             hasBraces)
     }
 
-    /// Whether members may have different programs.
+    /// Whether the program name may contain a placeholder, and so vary by array member.
     var variesProgram: Bool { spec.command.first?.utf8.contains(Self.braces[0]) == true }
 
-    /// Fills in one member's placeholders; inserted values are not expanded again.
+    /// Fills in one array member's placeholders; inserted values are not expanded again.
     func edits(of index: UInt32, entry: [UInt8]?) throws(WorkInputs.Failure) -> Edits {
         let pairs = Array(zip(grid?.names ?? [], grid?.values(of: index) ?? []))
         let named: [Value] = pairs.map { (Array("{\($0)}".utf8), Array($1.utf8)) }

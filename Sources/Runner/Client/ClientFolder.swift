@@ -5,7 +5,7 @@ package import Model
 ///
 /// The folder is mounted rather than the socket, so that a restarted daemon can listen there again.
 package struct ClientFolder: Sendable {
-    /// The container that has the folder.
+    /// The container in which the folder is mounted.
     package let container: ContainerID
     /// The host directory; it is private to protect the world-accessible socket in it.
     private let directory: String

@@ -13,7 +13,7 @@ struct ClientLibraries {
     private static let folders = ["/lib", "/usr/lib"].flatMap {
         [$0, "\($0)64", "\($0)/x86_64-linux-gnu", "\($0)/aarch64-linux-gnu"]
     }
-    /// SHT_DYNAMIC and DT_NEEDED.
+    /// The ELF constants `SHT_DYNAMIC` and `DT_NEEDED`.
     private static let (dynamicSection, neededTag): (UInt64, UInt64) = (6, 1)
 
     /// Reads the dynamic section of a 64-bit program; `nil` if it has none.

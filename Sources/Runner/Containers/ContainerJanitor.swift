@@ -17,7 +17,7 @@ struct ContainerJanitor {
 
     private var configuration: RunnerConfiguration { runtime.configuration }
     private var cgroups: Cgroups { runtime.processes.cgroups }
-    /// The layers that an earlier daemon has left.
+    /// The trash folder for writable layers left by an earlier daemon.
     var trash: Trash { Trash(directory: "\(configuration.dataDirectory)/layers/trash") }
 
     /// The containers that have bundles.
@@ -57,7 +57,7 @@ struct ContainerJanitor {
 
     /// Removes files and cgroups that belong to no container; call it before creating any.
     ///
-    /// Layers are only moved aside and deleted later, since a slow start could cost the lease.
+    /// Layers are moved aside and deleted later, or the lease could expire during startup.
     func removeOrphans() {
         let names = Files.names(in: "\(configuration.runDirectory)/bundles")
         // Finish interrupted removals of bundles.

@@ -24,9 +24,9 @@ struct ContainerLauncher {
         var description: String { "no outbound network: \(cause)" }
     }
 
-    /// Has the guard create the namespace, and records it in a file for a restarted daemon.
+    /// Has the guard create the PID namespace, and records it in a file for a restarted daemon.
     ///
-    /// - Returns: The namespace, the guard that it dies with, if any, and `Guard.lossCount`.
+    /// - Returns: The namespace, the guard whose death would kill it, and `Guard.lossCount`.
     func openSandbox(
         _ spec: TaskSpec, root: UnixAccount? = nil, _ paths: ContainerPaths
     ) throws(RunnerError) -> (sandbox: Sandbox, instance: Guard.Instance?, lossCount: Int) {
@@ -78,7 +78,7 @@ struct ContainerLauncher {
             try put(under: sandbox, paths)
             try checkReadOnlyMounts(of: pid, plan)
             openStreams(of: pid)
-            // The monitor's report pipe closes when the container ends, which ends the network.
+            // The network lives until the monitor's pipe closes, when the container ends.
             if plan.spec.options.network == .outbound { try connect(paths, lifeline: reader) }
             return pid_t(exactly: pid)
         } catch {
@@ -181,7 +181,7 @@ struct ContainerLauncher {
         return arguments + options.flatMap { ["--runtime-arg", $0] }
     }
 
-    /// The launcher's mount arguments; it pins the checked sources against symlink swaps.
+    /// The mount arguments for `magpie-launch`, which pins checked sources against symlink swaps.
     private func mountArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         var arguments: [String] = []
         if let account = plan.spec.account {

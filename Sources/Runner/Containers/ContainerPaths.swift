@@ -40,17 +40,17 @@ struct ContainerPaths: Sendable {
     var lower: String { "\(bundle)/lower" }
     /// Where the launcher bind-mounts a volume, counted from 0.
     func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
-    /// Where the launcher bind-mounts one of the node's own files, counted from 0.
+    /// Where the launcher bind-mounts the entry of `ContainerPlan.ownFiles` at `index`.
     func ownFile(_ index: Int) -> String { "\(bundle)/file-\(index)" }
     /// The list of a chunk's members; in the layer, since it may be too large for the run directory.
     var memberFile: String { "\(layer)/members" }
-    /// The file with the number of members that share the log, if several do.
+    /// The file with the number of array members that share the log, if several do.
     var memberCountMark: String { "\(log)/members" }
     /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
     var work: WorkFolder { WorkFolder(directory: "\(layer)/files", container: self) }
-    /// Has the private upper layer of each installed folder, as `INDEX/upper`.
+    /// The folder with the private upper layer of each installed folder, at `INDEX/upper`.
     var softwareLayers: String { "\(layer)/software" }
-    /// Where the launcher pins the task's home, and its lasting cache.
+    /// Where the launcher bind-mounts the task's home; `cachePin` is for its persistent cache.
     var homePin: String { "\(bundle)/home" }
     var cachePin: String { "\(bundle)/cache" }
     /// Where the launcher bind-mounts `/work`; exists only if the container has one.
@@ -69,7 +69,7 @@ struct ContainerPaths: Sendable {
     var deleteMark: String { "\(bundle)/delete" }
     /// The file that names the submitter's locale, if the container had to use a fallback.
     var missingLocaleFile: String { "\(bundle)/missing-locale" }
-    /// The file with the exited program's code, while a stop keeps the container alive.
+    /// The file with the program's exit code, if a stopping container outlives its program.
     var heldExitFile: String { "\(bundle)/held-exit" }
     /// The container's `MemoryPeak` so far.
     var memoryPeakFile: String { "\(bundle)/memory-peak" }
@@ -95,7 +95,7 @@ struct ContainerPaths: Sendable {
     /// The file with the image's stop signal number, if the image sets one.
     var stopSignalFile: String { "\(bundle)/stop-signal" }
 
-    /// Why the node was about to end the container, if it was.
+    /// Why the node decided to end the container; `nil` if it did not.
     var endCause: EndCause? {
         guard let cause = Files.text(endCauseFile).flatMap({ EndCause(text: $0) }) else {
             return nil
@@ -114,7 +114,7 @@ struct ContainerPaths: Sendable {
         if !Files.exists(exitFile) { try? Files.replace(endCauseFile, with: cause.text.utf8) }
     }
 
-    /// How many members share the log; `nil` for the log of one program.
+    /// How many array members share the log; `nil` for the log of one program.
     var memberCount: Int? {
         Files.number(memberCountMark).flatMap { ArraySpec.chunkSizes.contains($0) ? $0 : nil }
     }
@@ -148,7 +148,7 @@ struct ContainerPaths: Sendable {
 
     // MARK: Processes (PIDs are reused, so each is verified)
 
-    /// The container's namespace, if it has not ended.
+    /// The container's PID namespace, if it is still alive.
     var sandbox: Sandbox? { recordedSandbox.flatMap { $0.isAlive ? $0 : nil } }
 
     /// The namespace created for the container, even if it has ended.
@@ -158,7 +158,7 @@ struct ContainerPaths: Sendable {
         return Sandbox(words[..<2].joined(separator: " "))
     }
 
-    /// The program's PID, or that of its `parent` while the program is not running.
+    /// The program's PID, or that of its `magpie-chunk` parent while the program is not running.
     var program: pid_t? {
         guard let parent else { return firstProcess }
         let child = Files.text("/proc/\(parent)/task/\(parent)/children").flatMap {

@@ -2,7 +2,7 @@ import Dispatch
 import Glibc
 import Model
 
-/// Has the guard freeze and thaw pausing containers, and reports frozen ones to the core.
+/// Has the guard freeze and thaw `--on-partition pause` containers, and tells the core.
 ///
 /// Only the guard thaws a container that will keep running, so a thaw cannot race its deadline.
 /// Functions about one container run on its queue.
@@ -23,10 +23,10 @@ struct ContainerPauses: Sendable {
         for _ in 0..<2 where guardian.control("freezer", sandbox, file: freezer) != nil { return }
     }
 
-    /// Freezes a container before the guard's deadline does.
+    /// Freezes a container now, without waiting for the guard's deadline.
     func pause(_ paths: ContainerPaths) { report(after: "pause", paths) }
 
-    /// Reports frozen containers in the background, after the guard got its new deadline.
+    /// Finds and reports frozen containers, in the background after any pending guard update.
     func findFrozen() {
         guardian.arming.async {
             let calmInstance = guardian.instanceIfNoneIsFrozen

@@ -12,7 +12,9 @@ struct ContainerPlanner {
     let devices: DeviceClaims
     let rootMapping: RootMapping
 
-    /// - Throws: `ContainerFailure` when the task is at fault, `RunnerError` when the node is, and `EarlyEnd`.
+    /// Resolves and checks a spec, and acquires its root file system and devices.
+    ///
+    /// - Throws: `ContainerFailure` (the task's fault), `RunnerError` (the node's), or `EarlyEnd`.
     func plan(
         _ wanted: TaskSpec, _ chosen: [Device], _ paths: ContainerPaths, _ notes: inout [String]
     ) throws -> ContainerPlan {

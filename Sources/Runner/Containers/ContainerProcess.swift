@@ -8,7 +8,7 @@ struct ContainerProcess {
     /// The program's name, truncated by the kernel.
     let name: String
     let isAlive: Bool
-    /// Whether it runs, or waits for a CPU or a disk.
+    /// Whether the process is running, or waiting for a CPU or a disk.
     let isBusy: Bool
 
     init?(_ id: pid_t) {

@@ -96,7 +96,7 @@ struct ContainerProcesses {
     func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
         // Without cgroups, a container would be blamed for others' OOM kills.
         guard code != 0, cgroups.isUsable else { return false }
-        // A chunk reports its members' OOM kills itself, so count only its own death.
+        // A chunk reports its array members' OOM kills itself; count only a kill of the chunk.
         guard code == 128 + SIGKILL || paths.memberCount == nil else { return false }
         return cgroups.outOfMemoryKills(in: paths.group) > 0
     }
@@ -111,7 +111,7 @@ struct ContainerProcesses {
 
     // MARK: Ending
 
-    /// Signals the program; with `passesShells`, its parent hands the signal on to a shell's children.
+    /// Signals the program; with `passesShells`, via `magpie-chunk`, to reach a shell's children.
     func signal(_ paths: ContainerPaths, _ signal: Int32, passesShells: Bool = false) {
         let parent = passesShells && ![SIGKILL, SIGSTOP].contains(signal) ? paths.parent : nil
         guard paths.sandbox != nil, let process = parent ?? paths.program else { return }
@@ -135,7 +135,7 @@ struct ContainerProcesses {
             if paths.program == parent {
                 endWait(paths)
             } else {
-                // The parent sleeps again once it has passed on the stop signal.
+                // Wait until the parent is idle, which means that it has forwarded the stop signal.
                 for _ in 0..<Self.parentRoundsMax {
                     guard ContainerProcess(parent)?.isBusy == true else { break }
                     usleep(1_000)

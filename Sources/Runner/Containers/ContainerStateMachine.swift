@@ -14,7 +14,7 @@ struct ContainerStateMachine {
     }
 
     enum Event {
-        /// A `create` is queued, so a missing log folder is still to be created.
+        /// A `create` command was queued, so a missing log folder will appear later.
         case createQueued
         /// A queued command is due to run.
         case command(ContainerCommand)
@@ -41,7 +41,7 @@ struct ContainerStateMachine {
     }
 
     private enum State {
-        /// Known only by its ID, from a command or an exit file.
+        /// The container is known only by its ID, from a command or an exit file.
         case named
         case creating
         case created(Made)

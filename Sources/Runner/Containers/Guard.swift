@@ -20,7 +20,7 @@ final class Guard: @unchecked Sendable {
     let pauses: Bool
     private let program: String
     private let socket: String
-    /// One request at a time; held while the guard answers.
+    /// Serializes requests to the guard; held until it replies.
     private let lock = NSLock()
     private var connection: Int32 = -1
     private var armed: Instant?
@@ -56,7 +56,7 @@ final class Guard: @unchecked Sendable {
     func arm() {
         lock.withLock {
             // Reconnect after a timeout: a disconnected guard exits with its last container, which
-            // then looks killed. If there is no guard, `open` arms the next one.
+            // would seem to have been killed. If no guard runs, `open` arms the next one.
             for _ in 0..<2 where connection >= 0 || reach() {
                 if (try? armAsWanted()) != nil { return }
             }
@@ -67,7 +67,7 @@ final class Guard: @unchecked Sendable {
     func confirm() -> Bool {
         lock.withLock {
             guard !isReleased else { return false }
-            // After any other error, a guard with a later deadline may still be running.
+            // Only these two errors prove that no guard is still running with a later deadline.
             if connection < 0, !reach() { return errno == ENOENT || errno == ECONNREFUSED }
             return (try? armAsWanted()) != nil
         }
@@ -281,7 +281,7 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// Ends every process in the namespace, and waits until none is left; 5 s at most.
     func end() {
         guard let ending = Descriptor(process: process) else { return }
-        // An exiting init has no namespace link but exits last, so keep waiting for it.
+        // An exiting init has no namespace in `/proc`; wait for it anyway, as it exits last.
         let found = Sandbox.namespace(of: process)
         if found == namespace { Glibc.kill(process, SIGKILL) }
         if found == namespace || found == nil { ending.awaitInput(until: .now + .seconds(5)) }

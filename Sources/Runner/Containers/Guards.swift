@@ -37,11 +37,11 @@ struct Guards: Sendable {
 
     /// Whether a container died with this guard instance, or was killed by it.
     func haveKilled(_ paths: ContainerPaths, _ instance: Guard.Instance?) -> Bool {
-        // Call `hasLost` first: once the guard replies, any `killedMark` is written.
+        // Call `hasLost` first: a guard that has replied has already written any `killedMark`.
         self[paths].hasLost(instance) || Files.exists(paths.killedMark)
     }
 
-    /// Calls `answer` once each guard has the wanted deadline or does not exist.
+    /// Calls `answer` once every running guard has confirmed the current lease deadline.
     func confirm(then answer: @escaping @Sendable () -> Void) {
         killing.arming.async {
             guard killing.confirm() else { return }

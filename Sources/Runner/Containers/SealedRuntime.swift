@@ -10,7 +10,7 @@ import Glibc
 final class SealedRuntime: @unchecked Sendable {
     private let runtime: String
     private let lock = NSLock()
-    /// What to execute, for as long as the runtime's files stay as they are.
+    /// The cached path to execute, valid while the runtime's files are unchanged.
     private var current: (path: String, files: FileStamps)?
     private var copies: [Descriptor] = []
 

@@ -2,7 +2,7 @@
 ///
 /// Source: Container Device Interface Specification 0.7.0, "CDI JSON Specification".
 struct CDISpec: Sendable {
-    /// A change to a container.
+    /// The changes that a CDI spec makes to a container's configuration.
     struct Edits: Sendable {
         var environment: [String] = []
         var nodes: [Node] = []
@@ -75,7 +75,7 @@ struct CDISpec: Sendable {
         }
     }
 
-    /// Describes NVIDIA's cards by their device nodes alone.
+    /// Makes a spec for NVIDIA cards that lists only their device nodes.
     init(cards: [(name: String, minor: UInt64)]) {
         (kind, edits, ignored) = ("nvidia.com/gpu", Edits(), [])
         devices = cards.map { ($0.name, Edits(nodes: [Node("/dev/nvidia\($0.minor)")])) }
@@ -172,7 +172,7 @@ extension OCIConfiguration.Mount {
         source = try isBind ? host.absolutePath() : host.text()
     }
 
-    /// Whether its source is a path of the host.
+    /// Whether this is a bind mount of a host path.
     var isBind: Bool { options.contains("bind") || options.contains("rbind") }
 }
 

@@ -5,7 +5,7 @@
 struct CurrentDevices {
     typealias Entry = DeviceCatalog.Entry
 
-    /// The devices that remain, in their order.
+    /// The devices that are not stale, in their original order.
     private(set) var entries: [Entry] = []
     /// One sentence for each device that was dropped.
     private(set) var problems: [String] = []
@@ -34,7 +34,7 @@ struct CurrentDevices {
         }
     }
 
-    /// Whether `newer` supersedes `older`, by a later CDI folder or else as a MIG slice of it.
+    /// Whether `newer` supersedes `older`: it is in a later CDI folder, or is a MIG slice of it.
     private static func replaces(_ newer: Entry, _ older: Entry) -> Bool {
         let wins =
             newer.rank == older.rank ? isSlice(newer) && !isSlice(older) : newer.rank > older.rank

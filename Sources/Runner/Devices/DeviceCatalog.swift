@@ -13,7 +13,7 @@ package struct DeviceCatalog: Sendable {
         let file: String
         let spec: CDISpec
         let edits: CDISpec.Edits
-        /// The identities of its own device nodes.
+        /// The `DeviceNode.identity` of each device node that belongs to this device.
         var nodes: Set<String>
         /// The device nodes' paths in a container, by identity.
         var paths: [String: String] = [:]
@@ -25,15 +25,15 @@ package struct DeviceCatalog: Sendable {
 
     /// The devices, in the order of their specs.
     private(set) var entries: [Entry] = []
-    /// What was skipped, and why.
+    /// A message for each skipped spec or device, with the reason.
     private(set) var problems: [String] = []
     /// The device classes of all specs, even specs without a usable device.
     private(set) var resources: Set<String> = []
     /// Whether a spec could not be read, so that devices may be missing.
     private(set) var hasUnreadableSpec = false
-    /// Whether the GPUs come from their device nodes, for lack of a spec.
+    /// Whether the GPUs were detected from their device nodes, because no CDI spec lists them.
     private(set) var isFromDriver = false
-    /// The folders, the specs and the host's files that they name.
+    /// The stamps of the CDI folders, their specs, and the host files that the specs refer to.
     private var sources = FileStamps()
 
     /// Whether the folders and files are unchanged since they were read.

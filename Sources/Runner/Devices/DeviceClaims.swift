@@ -20,7 +20,7 @@ final class DeviceClaims: @unchecked Sendable {
 
     var inventory: DeviceInventory { lock.withLock { current } }
 
-    /// The processes of the containers that have devices, for each device.
+    /// For each device, the PIDs in the container that holds it.
     var users: [Device: [pid_t]] {
         lock.withLock { records.mapValues { $0.devices(in: current) } }.reduce(into: [:]) {
             users, held in
@@ -30,9 +30,9 @@ final class DeviceClaims: @unchecked Sendable {
         }
     }
 
-    /// Gives a container the devices that the core has chosen, and returns their edits.
+    /// Assigns a container the devices that the core chose, and returns their CDI edits.
     ///
-    /// - Throws: `EarlyEnd` when the node cannot give them now; the task is not at fault.
+    /// - Throws: `EarlyEnd` when the node cannot provide them now; the task is not at fault.
     func claim(_ devices: [Device], for paths: ContainerPaths, usesHost: Bool) throws -> DeviceEdits
     {
         guard !devices.isEmpty else { return DeviceEdits() }
@@ -76,10 +76,10 @@ final class DeviceClaims: @unchecked Sendable {
         try record.write(to: paths)
     }
 
-    /// Declines the task if a device hook failed its container's creation, so that a node with a
-    /// broken driver does not fail the whole queue.
+    /// Gives the task back if a device hook made container creation fail, so that a node with a
+    /// broken driver does not fail every queued task.
     func checkHooks(after failure: ContainerFailure, _ paths: ContainerPaths) throws(EarlyEnd) {
-        // The error texts of crun and runc.
+        // Match the messages with which crun and runc report a failed hook.
         guard record(of: paths) != nil, failure.code != 127,
             failure.message.contains("executing hook") || failure.message.contains("hook #")
         else { return }
@@ -88,7 +88,7 @@ final class DeviceClaims: @unchecked Sendable {
         throw EarlyEnd(.declined("a hook of the device's CDI spec failed: \(cause)"))
     }
 
-    /// Takes over the assignment of an earlier daemon; returns the devices by their present names.
+    /// Adopts the devices that an earlier daemon gave a container; returns their current names.
     func adopt(_ paths: ContainerPaths) -> [Device] {
         guard let record = DeviceRecord.read(paths, inventory) else { return [] }
         lock.withLock { records[paths.id] = record }

@@ -7,11 +7,11 @@ struct DeviceEdits {
     private(set) var mounts: [OCIConfiguration.Mount] = []
     private(set) var hooks: [CDISpec.Hook] = []
     private(set) var groups: [UInt32] = []
-    /// The resources that the devices count as.
+    /// The named resources, such as `gpu`, that the devices belong to.
     private(set) var resources: Set<String> = []
     /// The mounts and links that were left out because the container has no place for them.
     private(set) var skippedFiles: [String] = []
-    /// Whether the task has the host's own driver, and so needs no file of NVIDIA's spec.
+    /// Whether the task sees the host's GPU driver, and so needs no files from NVIDIA's CDI spec.
     private(set) var hasHostDriver = false
 
     /// NVIDIA's hooks that install the driver's libraries in an image.
@@ -19,9 +19,9 @@ struct DeviceEdits {
 
     init() {}
 
-    /// Gathers the edits of the devices' specs, then of the devices.
+    /// Collects the spec-wide CDI edits, then those of each device.
     ///
-    /// - Throws: `RunnerError` when the host lacks a file that they name, as after a driver
+    /// - Throws: `RunnerError` when the host lacks a file that they need, as after a driver
     ///   upgrade.
     init(for devices: [DeviceCatalog.Entry], usesHost: Bool = false) throws(RunnerError) {
         var files: Set<String> = []

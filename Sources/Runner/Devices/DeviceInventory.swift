@@ -1,6 +1,6 @@
 package import Model
 
-/// What a node offers besides CPU and memory: the operator's counts, and the devices behind them.
+/// A node's named resources: the amount of each, and the devices that provide them.
 package struct DeviceInventory: Sendable {
     /// The amount of each resource.
     package private(set) var counts = ResourceCounts()
@@ -11,16 +11,16 @@ package struct DeviceInventory: Sendable {
     /// The devices that tasks may get.
     private(set) var offered: [DeviceCatalog.Entry] = []
 
-    /// How many warnings about single devices are kept; a spec may have thousands of nodes.
+    /// The most per-device warnings that are kept; a spec may have thousands of device nodes.
     static let deviceWarningsMax = 32
 
-    /// Offers nothing.
+    /// Makes an empty inventory.
     package init() {}
 
-    /// Offers all GPUs, and the devices of other classes that the operator has named.
+    /// Offers all GPUs, and the devices of other classes that the operator has listed.
     ///
-    /// A count limits how many of a resource's devices are offered. A resource without devices is a
-    /// plain counter. GPUs never are while a spec is unreadable or still expected.
+    /// A count limits how many of a resource's devices are offered. A resource without devices is
+    /// only counted, except for GPUs while a CDI spec is unreadable or still expected.
     package init(
         _ catalog: DeviceCatalog, counts wanted: [String: UInt32], expectsGPUSpec: Bool = false
     ) {

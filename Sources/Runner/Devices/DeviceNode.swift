@@ -4,11 +4,11 @@ import Glibc
 struct DeviceNode: Sendable {
     /// The device node as the CDI spec describes it.
     let description: OCIConfiguration.Device
-    /// The host's file, without links.
+    /// The device node's path on the host, with symlinks resolved.
     let hostPath: String
     /// The device cgroup's access rights, a subset of `rwm`.
     let permissions: String
-    /// How the spec's numbers disagree with the host's.
+    /// A message if the spec's major and minor numbers differ from the host's.
     private(set) var discrepancy: String?
 
     /// The major number of `/dev/null` and its like, which every container has anyway.

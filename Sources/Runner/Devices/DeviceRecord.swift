@@ -8,7 +8,7 @@ struct DeviceRecord: Codable, Sendable {
     ///
     /// Names are not stable: a regenerated spec may rename a GPU, or give its name to another.
     var nodes: Set<String>
-    /// The groups that go with the devices, for `exec` as another user.
+    /// The group IDs that an exec session as another user needs to open the devices.
     var groups: [UInt32] = []
     /// Whether a hook must run before the next task gets the devices.
     var hasCleanup = false

@@ -31,7 +31,7 @@ struct SpecValue {
         self.path = path
     }
 
-    /// Says what is wrong with this value.
+    /// Makes an error that gives this value's path and the problem.
     func failure(_ problem: String) -> RunnerError {
         let line = node.mark.map { " (line \($0.line))" } ?? ""
         return RunnerError("\(path.isEmpty ? "the file" : path)\(line) \(problem)")
@@ -95,12 +95,12 @@ struct SpecValue {
         return text
     }
 
-    /// A path that starts at the root.
+    /// The value as an absolute path; throws if it is not one.
     func absolutePath() throws(RunnerError) -> String {
         try text("an absolute path") { $0.utf8.first == UInt8(ascii: "/") }
     }
 
-    /// A number; YAML writes file modes as `0666` or `0o666`.
+    /// The value as a number; accepts YAML's octal file modes, `0666` and `0o666`.
     func number() throws(RunnerError) -> UInt32 {
         let text = try text()
         let octal = text.hasPrefix("0o") ? text.dropFirst(2) : text.hasPrefix("0") ? text[...] : nil

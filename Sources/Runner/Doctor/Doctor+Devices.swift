@@ -2,7 +2,7 @@ import Model
 
 /// Reports the GPUs and other devices of a machine.
 extension Doctor {
-    /// What a node would offer with these specs and `--resource` counts, and what it would skip.
+    /// Reports which devices a node would offer or skip, given CDI specs and `--resource` counts.
     package static func examine(
         _ catalog: DeviceCatalog, in folders: [String], counts: [String: UInt32],
         offering inventory: DeviceInventory
@@ -28,7 +28,7 @@ extension Doctor {
             + inventory.warnings.map { Finding(subject: "devices", level: .warning, message: $0) }
     }
 
-    /// Checks that `nvidia-smi -L` in a container for each free GPU lists only that GPU.
+    /// Runs a container for each free GPU, and checks that `nvidia-smi -L` lists only that GPU.
     ///
     /// `arguments` make this program call `runContainer` in a folder, with a device.
     package static func tryGPUs(

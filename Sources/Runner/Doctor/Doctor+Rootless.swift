@@ -1,6 +1,6 @@
 import Glibc
 
-/// Checks for a rootless node.
+/// The checks that apply to a rootless node.
 extension Doctor {
     /// What an unprivileged user can do on this machine.
     package struct RootlessStatus: Equatable, Sendable {
@@ -83,7 +83,7 @@ extension Doctor {
         return findings
     }
 
-    /// What a rootless node without cgroups cannot do.
+    /// The findings that list what a rootless node without cgroups cannot do.
     static func withoutGroups(remedy: String) -> [Finding] {
         [
             Finding(
@@ -103,7 +103,7 @@ extension Doctor {
             + "kills them, and they start over; to let them run on, submit them with --on-partition wait "
             + "(for all: client cluster up --set default-on-partition=wait)")
 
-    /// What no rootless node can do.
+    /// The findings that list the limitations of every rootless node.
     static let rootlessLimits = [
         Finding(
             subject: "disk limits", level: .warning,

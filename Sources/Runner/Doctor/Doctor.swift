@@ -37,9 +37,9 @@ package enum Doctor {
         package var hasSeccompProfile: Bool
         /// How control groups are mounted.
         package var cgroups: CgroupMode
-        /// The controllers that can be used.
+        /// The usable cgroup controllers.
         package var controllers: Set<String>
-        /// Whether swap is counted.
+        /// Whether cgroup swap accounting is enabled.
         package var countsSwap: Bool
         /// Whether tasks' writes to their root file systems can be limited.
         package var limitsDisk: Bool
@@ -112,7 +112,7 @@ package enum Doctor {
         return enforced + (machine.rootlessUser == nil ? [disk(machine)] : rootlessLimits)
     }
 
-    /// What the kernel lacks, and the software of the host that tasks would miss.
+    /// Reports missing kernel features, and host software that tasks would not see.
     package static func examineHost(_ software: HostSoftware) -> [Finding] {
         [
             KernelSupport.obstacle.map { Finding(subject: "kernel", level: .error, message: $0) },

@@ -98,7 +98,7 @@ final class ExecSession: SessionEndpoint {
         return ends
     }
 
-    /// The terminal, owned by the pump; valid while the program runs.
+    /// The terminal, owned by the `SessionPump`; valid while the program runs.
     private weak var terminal: Descriptor?
 
     /// Starts the runtime, and returns a pidfd that signals its exit.

@@ -10,7 +10,7 @@ final class ExecSessions: @unchecked Sendable {
     private struct OpenSession {
         var container: ContainerID
         var pump: SessionPump
-        /// Whether the session attaches to the task's own input, which outlives it.
+        /// Whether this is an attach session, whose target, the task's input, outlives it.
         var isInput = false
     }
 
@@ -125,7 +125,7 @@ final class ExecSessions: @unchecked Sendable {
         pump.start {}
     }
 
-    /// Extends the timeouts of a container's exec sessions, whose clients an outage has cut off.
+    /// Restarts the idle timeouts of a container's exec sessions, since an outage cut clients off.
     func hold(of id: ContainerID) {
         let open = lock.withLock { sessions.values.filter { $0.container == id && !$0.isInput } }
         for session in open { session.pump.excuseSilence() }

@@ -26,12 +26,12 @@ final class SessionPump: @unchecked Sendable {
 
     /// The program-side descriptors; each is closed once neither input nor output uses it.
     struct Ends {
-        /// Where input goes.
+        /// The descriptor to which the client's input is written.
         var input: Descriptor?
         var inputKind = InputKind.pipe
         /// The output descriptors; output whose `stream` is `nil` is discarded.
         var outputs: [(descriptor: Descriptor, stream: LogStream?)] = []
-        /// Becomes readable when the program has ended.
+        /// A descriptor that becomes readable when the program has ended.
         var witness: Descriptor?
     }
 
@@ -74,7 +74,7 @@ final class SessionPump: @unchecked Sendable {
     private var isClosing = false
     private var isGone = false
 
-    /// Used only by the pump's thread, like the fields below.
+    /// The program's descriptors; only the pump's thread uses this and the fields below.
     private var ends = Ends()
     private var pendingEnd: ExecSessionEnd?
     private var drainUntil: ContinuousClock.Instant?
@@ -247,7 +247,7 @@ final class SessionPump: @unchecked Sendable {
         lock.withLock {
             if isClosing { return true }
             guard ContinuousClock.now - lastHeard > silenceMax else { return false }
-            // A timeout closes only the input of an attach session, which lasts until conmon exits.
+            // A timeout closes only an attach session's input; the pump runs until conmon exits.
             if !endsWithSilence, end == nil, ends.inputKind == .packets { input.abandon() }
             return endsWithSilence || end != nil
         }

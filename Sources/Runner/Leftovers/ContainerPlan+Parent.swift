@@ -1,6 +1,6 @@
 import Model
 
-/// How a container stays open for the processes that its program leaves behind
+/// Keeps a container alive for background processes that outlive its program
 /// (`Docs/Internals/Decisions/0090`).
 extension ContainerPlan {
     /// Whether the program needs `magpie-chunk` as a parent.
@@ -20,7 +20,7 @@ extension ContainerPlan {
         var plan = self
         let grace = max(spec.grace.nanoseconds / 1_000_000, 0)
         plan.spec.command = [Self.chunkProgramTarget, "--parent", "\(grace)"] + spec.command
-        // Allow for the parent's PID only in explicit limits: a raised default would look explicit.
+        // Add a PID for the parent only to user-set limits: a raised default would look user-set.
         if spec.asksForLimits { plan.allowOwnProcess() }
         if !ownFiles.contains(where: { $0.target == Self.chunkProgramTarget }) {
             plan.mountOwn(program, at: Self.chunkProgramTarget)

@@ -4,7 +4,7 @@ import Glibc
 ///
 /// The task can write the file too, but can only misreport itself.
 struct LeftoverNotes {
-    /// Where the container has the file.
+    /// The notes file's path in the container.
     static let target = "/dev/.magpie-notes"
 
     /// Whether the program had exited when the container was asked to stop.
@@ -15,7 +15,7 @@ struct LeftoverNotes {
     private(set) var writtenFile: String?
     /// The files that were open for writing when a stop killed the program and its children.
     private(set) var openFiles: [[UInt8]] = []
-    /// The members of a chunk that succeeded and changed nothing that `--download` matches.
+    /// The array members that succeeded without changing any file that `--download` matches.
     private var idleMembers: [UInt32] = []
 
     private static let sizeBytesMax = 256 << 10
@@ -37,7 +37,7 @@ struct LeftoverNotes {
         }
     }
 
-    /// A list of `idleMembers` for a message; `nil` if there are none.
+    /// Lists the array members that succeeded without a file to download; `nil` if none did.
     var membersWithoutResult: String? {
         guard !idleMembers.isEmpty else { return nil }
         let names = idleMembers.prefix(Self.namedMembersMax).map { "\($0)" }

@@ -13,7 +13,7 @@ struct ContainerLogs {
     private let ended: EndedLogs
     private let retained = RetainedLogs()
     private let changes = LogChanges()
-    /// Files are read on threads that may block.
+    /// The queue for log file reads, which may block.
     private let reading = DispatchQueue(label: "magpie.logs", attributes: .concurrent)
 
     init(
@@ -119,7 +119,7 @@ struct ContainerLogs {
         return earlier
     }
 
-    /// Deletes the raw logs that are due at this time, and returns them.
+    /// Deletes the raw logs that have expired by `now`, and returns their containers.
     func expire(at now: WallTime) -> [ContainerID] {
         let deleted = ended.expire(at: now) { id in
             rotator.withFollowers { $0.place(in: id, at: .now) != nil }

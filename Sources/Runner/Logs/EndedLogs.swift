@@ -4,7 +4,7 @@ import Synchronization
 
 /// Holds the raw logs of removed containers, and deletes them as `LogExpiry` decides.
 final class EndedLogs: Sendable {
-    /// What a log's folder is called while it is deleted.
+    /// The suffix of a log folder's name while it is being deleted.
     static let removedSuffix = ".removed"
 
     private let configuration: RunnerConfiguration
@@ -24,7 +24,7 @@ final class EndedLogs: Sendable {
             guard let ended = Files.written(paths.endedMark) ?? Files.written(paths.log) else {
                 return nil
             }
-            // Cap the size at the usual limit, since any excess is trimmed once it is read.
+            // Count at most the size limit: any excess is trimmed once followers have read it.
             let usual = configuration.logSizeBytesMax(memberCount: paths.memberCount)
             let size = min(LogReader(directory: paths.log).sizeBytes, usual)
             return LogExpiry.Log(
@@ -47,7 +47,7 @@ final class EndedLogs: Sendable {
     /// Whether a log that has expired was empty.
     func wasEmpty(_ id: ContainerID) -> Bool { empty.contains(id) }
 
-    /// Deletes the logs that are due and that nobody reads; blocks.
+    /// Deletes the expired logs that nobody is reading; blocks.
     ///
     /// - Returns: The logs that were deleted.
     func expire(at now: WallTime, isRead: (ContainerID) -> Bool) -> [ContainerID] {

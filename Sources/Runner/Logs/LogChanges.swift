@@ -16,7 +16,7 @@ final class LogChanges: Sendable {
     /// The longest that a reader sleeps, in case inotify misses a change.
     static let sleepMax: Duration = .seconds(2)
 
-    /// How many changes there were so far.
+    /// How often a container's log has changed so far.
     func count(of id: ContainerID) -> UInt64 { lock.withLock { state.counts[id] ?? 0 } }
 
     /// Counts a change to a log, and wakes its readers.

@@ -14,7 +14,7 @@ package final class LogCopyStore: @unchecked Sendable {
     private let queue = DispatchQueue(label: "magpie.log-copies")
     private var copies: [ContainerID: Copy] = [:]
     private let kept = RetainedLogs()
-    /// How much room all copies take.
+    /// The total disk usage of all log copies.
     private var sizeBytes = 0
     private var lastUse: UInt64 = 0
 
@@ -80,7 +80,7 @@ package final class LogCopyStore: @unchecked Sendable {
         }
     }
 
-    /// How much room all copies take, in bytes.
+    /// The total disk usage of all log copies, in bytes.
     package var totalSizeBytes: Int { queue.sync { sizeBytes } }
 
     // MARK: Files

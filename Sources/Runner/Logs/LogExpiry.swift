@@ -13,16 +13,16 @@ struct LogExpiry {
         var isRedundant: Bool
     }
 
-    /// How long an ended log is kept if it is redundant; other logs stay at least as long.
+    /// How long an ended raw log is kept if it is empty or stored; others stay at least as long.
     static let age: Duration = .seconds(3_600)
-    /// How many redundant logs are kept; beyond that the oldest go early.
+    /// The most raw logs kept that are empty or stored as trees; the oldest are deleted first.
     static let redundantCountMax = 2_048
-    /// How many unstored logs are kept once they are past `age`.
+    /// The number of logs not stored as trees above which those older than `age` are deleted.
     static let unstoredCountMax = 4_096
-    /// The total size of unstored logs above which those past `age` are deleted.
+    /// The total size of logs not stored as trees above which those older than `age` are deleted.
     static let unstoredSizeBytesMax: UInt64 = 1 << 30
 
-    /// The redundant logs, oldest first, like `unstored`.
+    /// The logs that are empty or stored as trees, oldest first; `unstored` has the same order.
     private var redundant: [Log] = []
     private var unstored: [Log] = []
     private var unstoredSizeBytes: UInt64 = 0
@@ -48,7 +48,7 @@ struct LogExpiry {
         }
     }
 
-    /// Returns and forgets the logs that are due.
+    /// Removes and returns the logs that have expired by `now`.
     mutating func takeDue(at now: WallTime) -> [Log] {
         let oldCount = redundant.prefix { now - $0.ended >= LogExpiry.age }.count
         var due = Array(redundant.prefix(max(oldCount, redundant.count - Self.redundantCountMax)))

@@ -24,7 +24,7 @@ struct LogFollowers {
 
     /// Each log's readers, least recently active first.
     private var followers: [ContainerID: [Follower]] = [:]
-    /// The logs kept above their usual size for slow readers.
+    /// The logs allowed to exceed their size limit, because a slow reader still needs them.
     private var large: Set<ContainerID> = []
 
     /// Adds a placeholder reader when a program or the daemon starts, since readers connect then.
@@ -43,7 +43,7 @@ struct LogFollowers {
         at now: ContinuousClock.Instant
     ) {
         switch start {
-        // These reads feed log copies, which need no old output, so don't track them.
+        // Don't track `.newest` reads: they feed peers' log copies, which need no old output.
         case .newest: return
         case .lastLines: break
         case .at(let place):
@@ -67,12 +67,12 @@ struct LogFollowers {
         followers[id]?.filter { $0.end > now }.map(\.begin).min()
     }
 
-    /// Whether a log has no readers other than expected ones.
+    /// Whether a log's only readers are placeholders for clients that have not connected yet.
     func isOnlyAwaited(in id: ContainerID, at now: ContinuousClock.Instant) -> Bool {
         followers[id, default: []].allSatisfy { $0.isAwaited || $0.end <= now }
     }
 
-    /// Records whether a log was left above its usual size.
+    /// Records whether a log still exceeds its size limit after trimming.
     mutating func note(_ id: ContainerID, isLarge: Bool) {
         if isLarge { large.insert(id) } else { large.remove(id) }
     }

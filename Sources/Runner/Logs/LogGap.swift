@@ -39,7 +39,7 @@ enum LogGap {
         return reader.files.open("log")?.read(offset: size - 1, limit: 1) != [UInt8(ascii: "\n")]
     }
 
-    /// Finds a record that was appended to a line cut off by a full disk while no daemon ran.
+    /// Finds a record that begins inside a line truncated by a full disk while no daemon ran.
     ///
     /// A record dated before the line's own timestamp is just program output, and is ignored.
     ///

@@ -9,7 +9,7 @@ import Model
 /// segment 1 is deleted, the file's end. Readers of every version report both as a gap. The note is
 /// an ordinary record, with the missing byte count in its tag.
 struct LogHead {
-    /// What is missing in the segments after the first.
+    /// The bytes trimmed from the log segments after segment 0.
     struct Loss {
         /// The size of the segments that were removed just now.
         var removedBytes: UInt64 = 0
@@ -17,9 +17,9 @@ struct LogHead {
         var holeBytes: UInt64 = 0
     }
 
-    /// The record that follows the kept head.
+    /// The log record after the retained head, which says how much output is missing.
     private struct Note {
-        /// Where the records that are kept end.
+        /// The offset at which the log's retained head ends.
         let offset: UInt64
         let time: String
         /// Whether the kept records end in mid-line, so that the line must be ended first.
@@ -28,9 +28,9 @@ struct LogHead {
         var removedBytes: UInt64 = 0
     }
 
-    /// The largest head that is kept, including its note.
+    /// The most bytes retained at a log's start, including the note on missing output.
     static let sizeBytesMax: UInt64 = 1 << 20
-    /// A note is padded to this size, so that it can be rewritten in place during a read.
+    /// The padded size of the missing-output note, so it can be rewritten in place during a read.
     private static let noteSizeBytes = 256
     /// A hole's end offset must be at least this many times its start offset.
     ///
@@ -41,7 +41,7 @@ struct LogHead {
 
     /// How much of the log's head is kept.
     let sizeBytes: UInt64
-    /// Whether a chunk's members share the log; they report their own losses, so the note is blank.
+    /// Whether array members share the log; each reports its own losses, so the gap note is blank.
     private let isShared: Bool
 
     init(segmentSizeBytes: UInt64, isShared: Bool) {
@@ -49,7 +49,7 @@ struct LogHead {
         self.isShared = isShared
     }
 
-    /// Frees the space after the log's head in segment 0, and updates the note.
+    /// Frees the space after the log's head in segment 0, and updates the missing-output note.
     ///
     /// - Parameters:
     ///   - path: The segment's file.
@@ -83,7 +83,7 @@ struct LogHead {
         return true
     }
 
-    /// The note that an earlier cut has left, before the hole or at the end of the file.
+    /// Finds an earlier trim's missing-output note, before the hole or at the end of the file.
     private static func note(in bytes: [UInt8]) -> Note? {
         let end =
             Data(bytes).range(of: Data([newline, 0])).map { $0.lowerBound + 1 } ?? bytes.count
@@ -96,7 +96,7 @@ struct LogHead {
         return Note(offset: UInt64(offset), time: time(of: bytes[offset...]), removedBytes: count)
     }
 
-    /// Places a note after the last whole line that fits, or within a line that is too long.
+    /// Places a missing-output note after the last line that fits, or inside an overlong line.
     private func newNote(in bytes: [UInt8], segmentSizeBytes size: UInt64) -> Note? {
         let room = Int(min(sizeBytes, size / Self.holeFactor)) - 2 * Self.noteSizeBytes
         let window = bytes.prefix(max(room, 0)).suffix(LogReader.blockSizeBytes)

@@ -2,7 +2,7 @@ import FileTrees
 import Model
 import Synchronization
 
-/// Stores ended logs as trees, and marks each raw log with its tree.
+/// Stores ended logs as trees, and records each tree's digest beside the raw log.
 final class LogPacker: Sendable {
     private let blobs: BlobStore
     private let limit: LargeJobLimit
@@ -31,7 +31,7 @@ final class LogPacker: Sendable {
         return tree
     }
 
-    /// Whether the store has the tree with which a raw log is marked.
+    /// Whether the blob store still has the tree that a raw log was stored as.
     func isStored(_ paths: ContainerPaths) -> Bool {
         guard let tree = Files.text(paths.storedLogMark).flatMap({ BlobDigest(hex: $0) }) else {
             return false

@@ -62,9 +62,9 @@ private struct LineCounter {
         self.stream = stream
     }
 
-    /// Counts the lines of one segment from its end on.
+    /// Counts one segment's lines backwards from its end.
     ///
-    /// - Returns: The offset at which the lines begin; `nil` when the segment holds too few.
+    /// - Returns: The offset at which the wanted lines begin; `nil` if the segment has too few.
     mutating func count(backwardsIn file: any LogFile, size: UInt64) -> UInt64? {
         // The tail of a record whose start has not been read yet.
         var head: [UInt8] = []

@@ -44,9 +44,9 @@ struct LogReader {
         segment == segments.current ? "log" : "log.\(segment)"
     }
 
-    /// Reads whole records from a start on, as many as fit a chunk.
+    /// Reads as many whole records from `start` as fit in a `LogChunk`.
     ///
-    /// With `isOver` the program is known to have ended, also when no mark says so.
+    /// `isOver` means that the program has ended, even if the log has no end marker.
     func read(from start: LogStart, isOver: Bool = false) -> LogChunk {
         // Check the end marker first, so that the read sees all output written before it.
         let hasEnded = isOver || self.hasEnded
@@ -112,13 +112,15 @@ struct LogReader {
     /// Whole records of one segment.
     struct Part {
         var entries: [LogEntry] = []
-        /// Where the reading began: after a hole, when there was one.
+        /// The offset at which the read began, after skipping any file hole.
         var begin: UInt64
         var end: UInt64
         /// Whether the segment has more records after these.
         var isCut = false
     }
 
+    /// Reads a segment's whole records from `offset`.
+    ///
     /// - Returns: `nil` when the segment can't be opened.
     private func records(of name: String, from offset: UInt64) -> Part? {
         guard let file = files.open(name) else { return nil }

@@ -11,7 +11,7 @@ import Synchronization
 final class LogReserves: Sendable {
     private struct Log {
         var inode: UInt64 = 0
-        /// The offset up to which the file has blocks.
+        /// The offset up to which the log file's disk blocks are allocated.
         var reservedEnd: UInt64 = 0
         /// The file's modification time at the last check, in nanoseconds.
         var changed: Int64?
@@ -30,13 +30,13 @@ final class LogReserves: Sendable {
 
     init(segmentSizeBytes: UInt64) { sizeBytes = min(256 << 10, segmentSizeBytes / 2) }
 
-    /// Keeps a reserve for this log from the next `renew` on.
+    /// Registers a log, so that the next `renew` preallocates disk space for it.
     func begin(_ id: ContainerID) { logs.withLock { $0[id] = Log() } }
 
     /// Forgets a log.
     func end(_ id: ContainerID) { logs.withLock { $0[id] = nil } }
 
-    /// Whether a log of this size has used half of its reserve.
+    /// Whether a log of this size has used half of its preallocated space.
     func isLow(_ id: ContainerID, sizeBytes size: UInt64) -> Bool {
         logs.withLock { $0[id].map { size + sizeBytes / 2 > $0.reservedEnd } ?? false }
     }
@@ -44,7 +44,7 @@ final class LogReserves: Sendable {
     /// Whether the log has ever lost output.
     func hadGap(_ id: ContainerID) -> Bool { logs.withLock { $0[id]?.hadGap == true } }
 
-    /// Records that the monitor switched to a new file, which has no reserve yet.
+    /// Records that the monitor switched to a new file, which has no preallocated space yet.
     func rotated(_ id: ContainerID, hasMarkedGap: Bool) {
         logs.withLock { logs in
             logs[id]?.reservedEnd = 0
@@ -52,7 +52,7 @@ final class LogReserves: Sendable {
         }
     }
 
-    /// Renews a log's reserve if it is low; may block.
+    /// Preallocates more disk space for a log if little is left; may block.
     ///
     /// - Returns: Whether output was lost and the log has no gap marker for it yet.
     func renew(_ paths: ContainerPaths) -> Bool {
@@ -78,7 +78,7 @@ final class LogReserves: Sendable {
         return log.hasUnmarkedGap
     }
 
-    /// Whether a log whose program has ended is within its reserve, and never lost output.
+    /// Whether an ended program's log is within its preallocated space, and never lost output.
     func isWhole(_ paths: ContainerPaths) -> Bool {
         guard let log = logs.withLock({ $0[paths.id] }),
             let status = Files.target("\(paths.log)/log")
@@ -87,7 +87,7 @@ final class LogReserves: Sendable {
             && UInt64(status.st_size) + LogReserves.writeSizeBytesMax <= log.reservedEnd
     }
 
-    /// Frees the reserve of a segment that nobody writes any more.
+    /// Frees the unused preallocated space of a segment that is no longer written.
     static func release(_ path: String) {
         guard let status = Files.target(path), status.st_blocks * 512 > status.st_size + 8_192
         else {
@@ -96,7 +96,7 @@ final class LogReserves: Sendable {
         truncate(path, status.st_size)
     }
 
-    /// Extends the reserve; returns whether the disk has room for more output.
+    /// Preallocates more of the log file; returns whether the disk has room for more output.
     private func extend(_ log: inout Log, _ path: String, from size: UInt64) -> Bool {
         guard let file = Descriptor(path: path, O_WRONLY) else { return true }
         for length in [sizeBytes, LogReserves.writeSizeBytesMax] {

@@ -42,7 +42,7 @@ final class LogRotator: Sendable {
         followers.withLock { body(&$0) }
     }
 
-    /// Queues a rotation check if a log that grew is too large or low on reserve.
+    /// Queues a rotation check if a log has grown too large, or is low on preallocated space.
     func changed(_ id: ContainerID) {
         guard let size = Files.size("\(ContainerPaths(id, configuration).log)/log"),
             size > configuration.logSegmentSizeBytesMax || reserves.isLow(id, sizeBytes: size)
@@ -55,13 +55,13 @@ final class LogRotator: Sendable {
         }
     }
 
-    /// Keeps room on the disk for a log whose program is about to run.
+    /// Preallocates disk space for a log whose program is about to run.
     func reserve(_ id: ContainerID) {
         reserves.begin(id)
         queue.async { [self] in _ = reserves.renew(ContainerPaths(id, configuration)) }
     }
 
-    /// Ends a log after its last write, marking a gap at the end; returns whether it has any gap.
+    /// Finalizes a log, marking any output lost at its end; returns whether the log has a gap.
     func finish(_ paths: ContainerPaths) -> Bool {
         guard !reserves.isWhole(paths) else { return false }
         let reader = LogReader(directory: paths.log)

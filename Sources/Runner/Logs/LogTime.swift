@@ -5,7 +5,7 @@ enum LogTime {
     /// The length of a timestamp with its time zone.
     static let sizeBytes = 35
 
-    /// Reads `2026-11-24T10:00:00.123456789+01:00`; anything else is the year 1970.
+    /// Parses a time like `2026-11-24T10:00:00.123456789+01:00`; returns the epoch if malformed.
     static func parse(_ text: String) -> WallTime {
         let digits = Array(text.utf8)
         guard digits.count >= 29 else { return WallTime(milliseconds: 0) }

@@ -125,13 +125,13 @@ private final class LogWindows: Sendable {
         let offset: UInt64
     }
 
-    /// The size of one window.
+    /// The size of one cached part of a log, in bytes.
     static let sizeBytes = 1 << 20
     private static let countMax = 12
     /// How often the cache is emptied, so that an idle node caches nothing.
     private static let lifetime = DispatchTimeInterval.seconds(10)
 
-    /// Least recently used first.
+    /// The cached parts of logs, least recently used first.
     private let windows = Mutex<[(key: Key, bytes: [UInt8])]>([])
 
     func bytes(for key: Key) -> [UInt8]? {

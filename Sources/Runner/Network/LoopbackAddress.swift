@@ -4,7 +4,7 @@ import Glibc
 enum LoopbackAddress: CaseIterable, Sendable {
     /// 127.0.0.1; also reaches a listener on all addresses.
     case ipv4
-    /// ::1.
+    /// The IPv6 loopback address, `::1`.
     case ipv6
     /// 127.0.1.1, to which the container's host name resolves.
     case hostname

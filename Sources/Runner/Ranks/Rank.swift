@@ -9,7 +9,7 @@ struct Rank {
     let slotCount: Int
     let gpuCount: Int
 
-    /// `nil` for a task without `--nodes`.
+    /// Describes the spec's rank; `nil` for a task without `--nodes`.
     init?(_ spec: TaskSpec) {
         guard let ranks = spec.ranks, let roster = ranks.roster,
             roster.entries.indices.contains(ranks.number)

@@ -17,7 +17,7 @@ package struct RankFolder: Sendable {
         var path: String { "\(RankFolder.target)/\(rawValue)" }
     }
 
-    /// The container that has the folder.
+    /// The container in which the folder is mounted.
     package let container: ContainerID
     /// The folder's host path; private, since the socket in it is open to every user.
     private let directory: String
@@ -33,7 +33,7 @@ package struct RankFolder: Sendable {
         (container, directory) = (paths.id, "\(paths.bundle)/rank")
     }
 
-    /// Fills the folder, and returns the plan that mounts it and `program`, which is `magpie-chunk`.
+    /// Fills the folder, and returns a plan that mounts it and `magpie-chunk` (at `program`).
     func stage(_ rank: Rank, _ plan: ContainerPlan, program: String, stopSignal: Int32) throws
         -> ContainerPlan
     {

@@ -3,7 +3,7 @@ import Model
 /// The environment variables by which ranks find each other; see `Docs/Reference/MPI.md`.
 struct RankVariables {
     let rank: Rank
-    /// The interface with the node's address in the cluster.
+    /// The network interface that has the node's cluster address.
     let interface: NetworkInterface?
 
     private var roster: Roster { rank.hosts.roster }
@@ -14,7 +14,7 @@ struct RankVariables {
         var all = own + torch + interfaces
         if let task = spec.owningTask { all.append("MAGPIE_TASK_ID=\(task)") }
         if rank.hasLauncher { all += launchers + openMPIInterfaces(unless: given) }
-        // Count the rank's processes, so that each does not start a thread for every CPU.
+        // Divide the cores among the rank's processes, or each would start a thread per core.
         let processCount = rank.hasLauncher ? rank.slotCount : rank.gpuCount
         if processCount > 1, !spec.unnamedLimits.contains(.cpu), !given.contains("OMP_NUM_THREADS")
         {
@@ -60,15 +60,15 @@ struct RankVariables {
             "MAGPIE_RSH=\(shell)", "MAGPIE_HOSTFILE=\(hosts)",
             "OMPI_MCA_orte_default_hostfile=\(hosts)", "OMPI_MCA_plm_rsh_agent=\(shell)",
             "OMPI_MCA_plm_rsh_no_tree_spawn=1",
-            // Otherwise Open MPI treats nodes on the same machine as one.
+            // Skip name resolution, or Open MPI treats nodes on the same machine as one.
             "OMPI_MCA_if_base_do_not_resolve=1",
             "PRTE_MCA_prte_default_hostfile=\(hosts)", "PRTE_MCA_plm_ssh_agent=\(shell)",
             "PRTE_MCA_plm_ssh_no_tree_spawn=1",
             "HYDRA_HOST_FILE=\(RankFolder.Item.mpichHosts.path)", "HYDRA_LAUNCHER=rsh",
             "HYDRA_LAUNCHER_EXEC=\(shell)",
-            // Otherwise rank 0's variables overwrite those of the other ranks.
+            // Forward no variables, or rank 0's would overwrite those of the other ranks.
             "HYDRA_ENV=none",
-            // Otherwise Intel MPI ignores slot counts and fills the first host's cores.
+            // Without this, Intel MPI ignores slot counts and fills the first host's cores.
             "I_MPI_PERHOST=\(rank.slotCount)",
         ]
     }

@@ -1,6 +1,6 @@
 /// The settings of the cgroups above containers, which no runtime manages.
 extension Cgroups {
-    /// The scheduler's period, in microseconds.
+    /// The period of the kernel's CPU quota, in microseconds.
     static let period: UInt64 = 100_000
 
     /// Whether a cgroup exists.

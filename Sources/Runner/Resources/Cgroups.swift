@@ -11,7 +11,7 @@ struct Cgroups: Sendable {
     let isUnified: Bool
     /// A hybrid host's v2 hierarchy, if it has controllers and so must be hidden from crun.
     let hidden: String?
-    /// Whether swap is counted.
+    /// Whether cgroup swap accounting is enabled.
     let countsSwap: Bool
     /// The roots of the hierarchies in which containers get groups.
     private let hierarchies: [String]

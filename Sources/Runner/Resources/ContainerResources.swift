@@ -87,7 +87,7 @@ struct ContainerResources {
         if spec.unnamedLimits.contains(.memory), cgroups.isUsable {
             do throws(TaskPool.Failure) {
                 try tasks.share(with: paths.id, group: group)
-                // An OOM kill of one member must not kill the rest of its chunk.
+                // An OOM kill of one array member must not kill the rest of its chunk.
                 if spec.chunk?.hasSeveralMembers != true { cgroups.killAsOne(group) }
             } catch {
                 missing.append("memory")

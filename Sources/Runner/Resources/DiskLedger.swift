@@ -5,11 +5,11 @@ import Model
 /// Measuring is costly, so it is done only after a large change in free space. A task is stopped
 /// only if the tasks' growth since the last measurement explains most of the drop.
 struct DiskLedger {
-    /// With less than this free, the largest writer is stopped.
+    /// The free bytes or inodes below which the task that wrote most is stopped.
     let floor: UInt64
     /// The lowest `threshold`, for a disk that was already nearly full.
     let floorMin: UInt64
-    /// A task that uses less than this is never stopped.
+    /// The least disk usage, in bytes or inodes, for which a task may be stopped.
     let significant: UInt64
     private var baselineFree: UInt64 = 0
     private var baselineUses: [ContainerID: UInt64] = [:]
@@ -37,7 +37,7 @@ struct DiskLedger {
         baselineUses = uses
     }
 
-    /// With less than this free, a task may be stopped.
+    /// The free bytes or inodes below which a task may be stopped.
     ///
     /// On a disk that something else has nearly filled, tasks may use half of what is left.
     var threshold: UInt64 {
@@ -46,18 +46,19 @@ struct DiskLedger {
         return min(floor, max(floorMin, baselineFree / 2), step)
     }
 
-    /// Whether the tasks have to be measured now.
+    /// Whether free space has changed enough that the tasks' disk usage must be measured.
     func isDue(free: UInt64) -> Bool {
         free < threshold || free > baselineFree + baselineFree / 3 + significant
             || free >= comfortable && free <= baselineFree / 4 * 3
     }
 
-    /// Whether to reset the baseline: a measurement was due, and space did not run low during it.
+    /// Whether a measurement becomes the new baseline: it was due, and free space did not run low
+    /// while it ran.
     func isSettled(before: UInt64, after: UInt64) -> Bool {
         isDue(free: before) && (before < comfortable || after >= comfortable)
     }
 
-    /// The task to stop, if any; `uses` is only a lower bound for tasks in `unfinished`.
+    /// The task to stop, if any; those in `unfinished` are only partly measured in `uses`.
     func culprit(
         free: UInt64, uses: [ContainerID: UInt64], unfinished: Set<ContainerID> = []
     ) -> ContainerID? {

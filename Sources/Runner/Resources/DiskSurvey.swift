@@ -7,7 +7,6 @@ import Model
 /// That is its writable layer, its log, what it has made or changed in `/work`, and deleted files
 /// that it holds open.
 final class DiskSurvey {
-    /// Disk usage.
     struct Use {
         var bytes: UInt64 = 0
         var inodes: UInt64 = 0
@@ -16,12 +15,12 @@ final class DiskSurvey {
     /// The locations whose contents a user may want to keep.
     enum Place { case log, work }
 
-    /// How many files one step looks at.
+    /// The most files that one call of `advance` examines.
     private static let sliceCount = 1_024
 
     /// The usage counted so far.
     private(set) var total = Use()
-    /// The share of `total` in each place.
+    /// How much of `total` is in the log, and how much in `/work`.
     private(set) var parts: [Place: Use] = [:]
     private(set) var isDone = false
 
@@ -29,7 +28,7 @@ final class DiskSurvey {
     /// The container's start time; older files in `/work` are inputs.
     private let startedMilliseconds: Int64
     private var folders: [String]
-    /// The lasting `~/.cache`, until its walk begins.
+    /// The path of the task's persistent `~/.cache`; `nil` once its scan has begun.
     private var cache: String?
     private var isInCache = false
     private var walk: TreeWalk

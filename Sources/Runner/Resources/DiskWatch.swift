@@ -14,18 +14,18 @@ final class DiskWatch: Sendable {
     /// The container to kill.
     struct Victim {
         var id: ContainerID
-        /// The places that hold a third or more of the container's writes.
+        /// Which of the log and `/work` hold at least a third of what the container wrote.
         var largePlaces: Set<DiskSurvey.Place>
     }
 
     private struct State {
         var bytes: DiskLedger
         var inodes: DiskLedger
-        /// The containers of the last check.
+        /// The containers that were running at the last check.
         var known: Set<ContainerID> = []
     }
 
-    /// How fast tasks can fill a disk, through the page cache.
+    /// The assumed maximum rate at which tasks fill a disk, through the page cache.
     private static let bytesPerSecondMax: UInt64 = 4 << 30
     private static let inodesPerSecondMax: UInt64 = 200_000
     /// The longest wait between checks; short, since `fallocate` can fill a disk at once.

@@ -13,21 +13,20 @@ final class MemoryWatch: Sendable {
         var id: ContainerID
         var cause: EndCause
         var usedBytes: UInt64
-        /// Whether killing the chunk's running member is enough.
+        /// Whether it is enough to kill the chunk's running array member, not the container.
         var isMemberOnly = false
     }
 
     private struct Known {
         /// The bytes used by tasks with `--memory` when this task was first seen.
         var namedUseAtStart: UInt64
-        /// The bytes used by the shared cgroup's other tasks when this task was first seen.
+        /// The bytes used by the other tasks without `--memory` when this task was first seen.
         var othersAtStart: UInt64
-        /// When a chunk's member was killed, and the chunk's PIDs then; `nil` once the member is
-        /// gone.
+        /// When an array member was killed, and its chunk's PIDs then; `nil` once it has exited.
         var memberEnded: (time: ContinuousClock.Instant, processes: Set<pid_t>)?
     }
 
-    /// How long the memory of a chunk's member may take to become free.
+    /// How long a killed array member may take to release its memory.
     private static let memberEndTimeMax: Duration = .seconds(2)
 
     /// The minimum check interval per task, which keeps the CPU cost of measuring low.
@@ -36,7 +35,7 @@ final class MemoryWatch: Sendable {
     private let pool: TaskPool
     private let cgroups: Cgroups
     private let capacityBytes: UInt64
-    /// How fast tasks can fill memory.
+    /// The assumed maximum rate at which tasks allocate memory.
     private let bytesPerSecondMax =
         UInt64(min(max(ProcessInfo.processInfo.activeProcessorCount, 2), 8)) * (4 << 30)
     private let known = Mutex<[ContainerID: Known]>([:])
@@ -47,7 +46,7 @@ final class MemoryWatch: Sendable {
         self.capacityBytes = capacityBytes
     }
 
-    /// Checks the shared cgroup; returns any task to kill, and the delay until the next check.
+    /// Checks the tasks without `--memory`; returns any to kill, and the delay to the next check.
     func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: Victim?, next: Duration) {
         let division = pool.rebalance()
         let left = division.sharedAllowance - min(division.sharedAllowance, division.sharedUse)
@@ -66,7 +65,7 @@ final class MemoryWatch: Sendable {
         }
     }
 
-    /// Reports an OOM-killed task as displaced if other tasks crowded it out; otherwise `nil`.
+    /// Returns an OOM-killed task as a victim if other tasks' memory use caused the kill.
     func bystander(_ paths: ContainerPaths, beside others: [ContainerPaths]) -> Victim? {
         let rest = others.reduce(0) { $0 + (cgroups.workingMemory(of: $1.sharedGroup) ?? 0) }
         let atStart = known.withLock { $0[paths.id]?.othersAtStart } ?? rest
@@ -84,7 +83,7 @@ final class MemoryWatch: Sendable {
         var uses: [(id: ContainerID, bytes: UInt64, isInProcesses: Bool)] = []
         for (id, paths) in tasks {
             if let ended = known[id]?.memberEnded {
-                // The member is gone when only one process, `magpie-chunk`, remains.
+                // The killed array member has exited once only `magpie-chunk` remains.
                 if ended.processes.intersection(cgroups.processes(in: paths.sharedGroup)).count <= 1
                 {
                     known[id]?.memberEnded = nil
@@ -120,17 +119,17 @@ final class MemoryWatch: Sendable {
         return victim
     }
 
-    /// Whether a task ran out of memory only because its node was overcommitted; all in bytes.
+    /// Whether a task ran out of memory only because its node was overcommitted.
     ///
-    /// `others` must be at least half of `used`, or have grown by an eighth of it. Without this
-    /// bound, a runaway task would be retried after every small neighbor ends.
+    /// The other tasks must use at least half of `used` bytes, or have grown by an eighth of it.
+    /// Otherwise a runaway task would be retried whenever a small task beside it ends.
     static func isCrowdedOut(using used: UInt64, others: UInt64, atStart: UInt64, capacity: UInt64)
         -> Bool
     {
         used < capacity && (others >= used / 2 || others - min(others, atStart) >= used / 8)
     }
 
-    /// Why the shared cgroup's largest task is killed: `.outOfMemory` or `.displaced`.
+    /// Why the largest task without `--memory` is killed: `.outOfMemory` or `.displaced`.
     ///
     /// It is displaced if it would fit without the `--memory` tasks, and those either use more than
     /// it does or have grown by an eighth of its use. Sizes are in bytes.

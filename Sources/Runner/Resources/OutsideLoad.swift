@@ -11,7 +11,7 @@ package struct OutsideLoad: Sendable {
 
     /// A load below this many cores is ignored as noise.
     private static let coresMin = 0.3
-    /// How many of a process's ancestors are looked at.
+    /// The most ancestors that are checked to decide whether a process belongs to Magpie.
     private static let depthMax = 64
 
     /// Starts without a previous measurement.

@@ -8,7 +8,7 @@ import Synchronization
 /// It has a dedicated thread with raised priority, because a check competes with tasks that may use
 /// every core.
 final class Patrol<Subject: Sendable>: Sendable {
-    /// Checks all subjects; returns the safe delay until the next check.
+    /// Checks all polled containers; returns how long the next check can safely wait.
     typealias Check = @Sendable ([ContainerID: Subject]) -> Duration
 
     private let subjects = Mutex<[ContainerID: Subject]>([:])

@@ -36,7 +36,7 @@ struct ProcessUsage {
         return .nanoseconds(magpie_boottime() - ticks * (1_000_000_000 / ticksPerSecond))
     }
 
-    /// Source: proc(5), `/proc/PID/stat`, fields 14 to 17 and 24, and `/proc/PID/io`.
+    /// Parses `/proc/PID/stat` (fields 14 to 17 and 24) and `/proc/PID/io`; see proc(5).
     init?(status: String, transfers: String, ticksPerSecond: UInt64, pageSizeBytes: UInt64) {
         let fields = ProcessUsage.fields(of: status)
         guard ticksPerSecond > 0, fields.count > 21, fields[0] != "Z" else { return nil }

@@ -7,7 +7,7 @@ struct ProcessWatch: Sendable {
     private let cgroups: Cgroups
     private let nodeGroup: String
 
-    /// How fast tasks can start processes.
+    /// The assumed maximum rate at which tasks start processes.
     private static let perSecondMax: UInt64 = 50_000
 
     /// Three quarters of the kernel's process limit; the rest is for other programs.
@@ -38,7 +38,8 @@ struct ProcessWatch: Sendable {
         return "--pids is lowered to \(share), the most that one task may have on this node"
     }
 
-    /// Once 7/8 of the limit is used, picks the task with most processes, before forks fail.
+    /// Picks the task with the most processes once 7/8 of the node's PID limit is used, so that it
+    /// is killed before forks fail.
     func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: ContainerID?, next: Duration) {
         let (count, threshold) = (cgroups.processCount(of: nodeGroup) ?? 0, countMax / 8 * 7)
         let next = Duration.lasting(

@@ -2,7 +2,7 @@ import Glibc
 import Model
 import Synchronization
 
-/// Kills the heaviest user when memory, disk or process IDs run out, and remembers why.
+/// Kills the task that uses most when memory, disk or process IDs run out, and remembers why.
 ///
 /// A task can use any of them up in milliseconds, so this cannot wait for the core. The core gets
 /// the cause when the container ends, and decides what becomes of the task.
@@ -86,7 +86,7 @@ final class ResourceWatch: Sendable {
         let (victim, next) = memory.check(tasks)
         guard let victim else { return next }
         if victim.isMemberOnly {
-            // A queued SIGURG makes `magpie-chunk` kill its running member.
+            // SIGURG sent with `sigqueue` makes `magpie-chunk` kill its running array member.
             if let program = ContainerPaths(victim.id, configuration).program {
                 sigqueue(program, SIGURG, sigval(sival_int: 0))
             }
@@ -121,7 +121,7 @@ final class ResourceWatch: Sendable {
         }
     }
 
-    /// Returns whether the container was watched.
+    /// Stops watching a container; returns whether it was being watched.
     private func unwatch(_ id: ContainerID) -> Bool {
         memoryPatrol.remove(id)
         processPatrol.remove(id)

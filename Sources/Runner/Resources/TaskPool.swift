@@ -19,13 +19,13 @@ final class TaskPool: @unchecked Sendable {
     struct Division {
         /// The memory used by tasks with `--memory`.
         var namedUse: UInt64
-        /// What the shared cgroup uses.
+        /// The memory used by tasks without `--memory`, which share one cgroup.
         var sharedUse: UInt64
-        /// What the shared cgroup may use.
+        /// The memory that the tasks without `--memory` may use together.
         var sharedAllowance: UInt64
     }
 
-    /// How far the kernel's limit lies above what the shared cgroup may use, in bytes.
+    /// How far the kernel's memory limit lies above the allowance of tasks without `--memory`.
     let headroomBytes: UInt64
 
     /// The ratio of a login session's CPU weight to that of all tasks together.
@@ -38,7 +38,7 @@ final class TaskPool: @unchecked Sendable {
     private let lock = NSLock()
     /// The reserved bytes of each task with `--memory`.
     private var reserved: [ContainerID: UInt64] = [:]
-    /// The CPU weight of each task in the shared cgroup.
+    /// The CPU weight of each task without `--memory`; these tasks share one cgroup.
     private var weights: [ContainerID: UInt64] = [:]
     /// Whether the shared cgroup's memory limit has been set.
     private var isLimited = false
@@ -70,7 +70,7 @@ final class TaskPool: @unchecked Sendable {
         return false
     }
 
-    /// Adds a container that was just made in the shared cgroup.
+    /// Registers a new container in the cgroup that tasks without `--memory` share.
     func share(with container: ContainerID, group: String) throws(Failure) {
         lock.lock()
         defer { lock.unlock() }
@@ -81,10 +81,10 @@ final class TaskPool: @unchecked Sendable {
         try limitSharedMemory(by: division(namedUse: 0, sharedUse: 0))
     }
 
-    /// Whether a container is in the shared cgroup.
+    /// Whether a container is in the cgroup that tasks without `--memory` share.
     func isShared(_ container: ContainerID) -> Bool { lock.withLock { weights[container] != nil } }
 
-    /// Measures the node's memory, and moves the kernel's limit to match.
+    /// Measures the tasks' memory, and updates the cgroup limit for those without `--memory`.
     func rebalance() -> Division {
         let (named, shared) = lock.withLock { (Array(reserved.keys), Array(weights.keys)) }
         // With plenty of free memory, totals that include cache suffice; skip measuring tasks.
@@ -141,9 +141,9 @@ final class TaskPool: @unchecked Sendable {
         cgroups.setCPUWeight(weights.values.reduce(0, &+), of: sharedGroup)
     }
 
-    /// The shared cgroup's memory allowance: `left`, but at least its tasks' reservations.
+    /// The memory allowed to tasks without `--memory`: `left`, but at least their reservations.
     ///
-    /// The reservations exceed `left` only after a restart with a lower `--memory`.
+    /// The reservations exceed `left` only after a daemon restart with a lower `--memory`.
     private func allowance(of left: UInt64) -> UInt64 {
         let floor = UInt64(weights.count) * Resources.defaultRequest.memoryBytes
         return max(left, min(floor, capacity?.memoryBytes ?? 0))

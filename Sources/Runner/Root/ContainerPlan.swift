@@ -3,24 +3,24 @@ import Model
 /// A task's spec with its paths, user and devices resolved on this node.
 struct ContainerPlan {
     var spec: TaskSpec
-    /// The directory below the writable layer, with all links resolved.
+    /// The lower layer of the container's root overlay, with all symlinks resolved.
     let lower: String
     /// The host's directories that are mounted read-only at their own paths.
     let hostBinds: [String]
-    /// The real source of each volume.
+    /// The host path of each volume, with symlinks resolved.
     let volumeSources: [String]
-    /// The additions for the task's devices; their mounts come before the task's own.
+    /// What the task's devices add to the container; their mounts precede the task's own.
     private(set) var devices: DeviceEdits
     /// The files as the task will see them, mounts included.
     var tree: RootTree
     let account: TaskAccount
     /// The mount at `/work`; `nil` for a task that runs without files.
     let work: RootTree.Mount?
-    /// Keeps the overlay behind `work` alive, if `/work` shows unpacked trees.
+    /// Keeps the overlay for `work` alive, if `/work` is layered over unpacked input trees.
     private var inputs: Overlay?
     /// The task's installed folders, once they are unpacked.
     private(set) var software: SoftwareMounts
-    /// The places of a project's task: its project, home and cache.
+    /// The container paths of the submitter's project, home folder and cache.
     private(set) var home: TaskHome
     /// Files of the node that are mounted last; read-only, except for `LeftoverNotes`.
     private(set) var ownFiles: [(source: String, target: String)] = []
@@ -28,8 +28,9 @@ struct ContainerPlan {
     /// The host name that the task sees.
     var hostname: String { spec.options.hostname ?? "magpie" }
 
-    /// - Throws: `RunnerError` when the root file system does not know the task's user, or `/work`
-    ///   cannot be mounted.
+    /// Plans a container's mounts and user.
+    ///
+    /// - Throws: `RunnerError` if the task's user is unknown, or `/work` cannot be mounted.
     init(
         _ spec: TaskSpec, lower: String, hostBinds: [String], volumeSources: [String],
         devices: DeviceEdits, workSource: String? = nil, staged: StagedFiles? = nil
@@ -97,7 +98,7 @@ struct ContainerPlan {
         }
     }
 
-    /// Mounts a file or folder of the node, whose path has no links.
+    /// Adds a mount of a host file or folder; `source` must contain no symlinks.
     mutating func mountOwn(_ source: String, at target: String) {
         ownFiles.append((source, target))
         tree.mount(source, at: target, isReadOnly: target != LeftoverNotes.target)
@@ -133,8 +134,8 @@ struct ContainerPlan {
 struct StagedFiles {
     /// The layers of each of `TaskSpec.mountedFolders`, topmost first.
     var software: [[String]] = []
-    /// Whether this node can mount a writable layer over those.
+    /// Whether this node can mount a writable overlay on the `software` layers.
     var canStack = false
-    /// The folder of the lasting `~/.cache`, if the task gets one.
+    /// The host folder of the persistent `~/.cache`, if the task gets one.
     var cache: String?
 }

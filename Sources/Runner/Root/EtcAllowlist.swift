@@ -6,7 +6,7 @@ import Glibc
 /// A file is shown only if it is listed here or `/usr` links to it, every user of the host can read
 /// it, and neither its name nor its content marks it as a secret.
 enum EtcAllowlist {
-    /// Settings that programs read by path, as patterns for names in `/etc`.
+    /// Glob patterns for the entries of `/etc` that programs read by a fixed path.
     private static let patterns = [
         // The C library, shells and the distribution.
         "alternatives", "bash.bashrc", "debian_version", "ethertypes", "gai.conf", "group",
@@ -20,30 +20,30 @@ enum EtcAllowlist {
         "ImageMagick-*", "OpenCL", "R", "emacs", "fonts", "gdb", "ghostscript", "glvnd", "groff",
         "java", "java-*", "libibverbs.d", "maven", "mono", "mpich", "octave.conf", "openmpi",
         "papersize", "perl", "python[23]*", "sgml", "texmf", "vim", "vulkan", "xml",
-        // Clusters.
+        // HPC cluster software.
         "nccl.conf", "environment-modules", "lmod", "modulefiles",
     ]
 
-    /// Trust stores in directories that also hold private keys.
+    /// The CA trust stores, listed singly because their parent directories hold private keys.
     private static let nested = [
         "ssl/certs", "ssl/cert.pem", "ssl/ca-bundle.pem", "ssl/openssl.cnf", "pki/ca-trust",
         "pki/java", "pki/tls/certs", "pki/tls/cert.pem", "pki/tls/openssl.cnf",
     ]
 
-    /// Names never copied: likely credentials, even if world-readable, and per-task files.
+    /// File names never copied from `/etc`: likely credentials, and files generated per task.
     private static let hiddenNames = [
         "private", "secrets", "*shadow*", "*.key", "*.keytab", "*.p12", "*.pfx", "*.password",
         "*.secret", "*credentials*", "*netrc", "*npmrc", "pip.conf", "gitconfig", "environment",
         "settings.xml", "settings-security.xml", "hosts", "hostname", "resolv.conf", "mtab",
     ]
 
-    /// The listed paths that exist on the host.
+    /// The allowlisted paths that exist on the host.
     static func paths(on host: String) -> [String] {
         let names = Files.names(in: "\(host)/etc").filter { matches($0, patterns) }
         return (names + nested + HostSoftware.moduleScripts).map { "/etc/\($0)" }
     }
 
-    /// Whether a file or directory of this name is never shown.
+    /// Whether a file or directory with this name is always hidden from tasks.
     static func isHidden(name: String) -> Bool { matches(name, hiddenNames) }
 
     /// Whether a file holds a private key in PEM, OpenSSH or OpenPGP form.

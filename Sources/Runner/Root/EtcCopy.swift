@@ -1,7 +1,7 @@
 import Foundation
 import Glibc
 
-/// Copies the public part of the host's `/etc` into a skeleton root file system.
+/// Copies the public part of the host's `/etc` into the root for tasks without an image.
 ///
 /// A mount would be unsafe: root in a task could read any secret added to it later.
 struct EtcCopy {
@@ -13,7 +13,7 @@ struct EtcCopy {
     private let destination: String
     /// Paths already handled, including their contents.
     private var done: Set<[String]> = []
-    /// Directories that were looked at, and whether they are shown.
+    /// The directories examined so far, and whether tasks may see each.
     private var directories: [[String]: Bool] = [:]
     private var sizeBytes = 0
 
@@ -27,7 +27,7 @@ struct EtcCopy {
     private static let notPublic = "not readable by all users"
     private static let secretName = "its name suggests credentials"
 
-    /// `host` is the prefix of the host's paths, `destination` the skeleton's root.
+    /// Prepares to copy the `/etc` below the prefix `host` into the root at `destination`.
     init(host: String, destination: String) {
         self.host = host
         self.destination = destination

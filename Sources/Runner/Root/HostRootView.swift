@@ -7,7 +7,7 @@ package final class HostRootView: Sendable {
     private let software: HostSoftware
     private let thread = BlockingQueue(width: 1)
 
-    /// The machine, as `uname -m` prints it.
+    /// The CPU architecture, as `uname -m` prints it.
     package static var architecture: String {
         var system = utsname()
         uname(&system)
@@ -16,7 +16,7 @@ package final class HostRootView: Sendable {
         }
     }
 
-    /// Uses the root that `skeleton` returns; `host` is the prefix of the host's paths.
+    /// Views the root file system that `skeleton` returns; `host` prefixes all host paths.
     package init(
         host: String = "", software: HostSoftware? = nil,
         skeleton: @escaping @Sendable () -> String?
@@ -26,7 +26,7 @@ package final class HostRootView: Sendable {
         self.software = software ?? HostSoftware(host: host)
     }
 
-    /// The paths that a task would not find; all of them if there is no skeleton root.
+    /// Those of `paths` that a task without an image would not find; all if its root is missing.
     package func missing(_ paths: [String]) async -> [String] {
         await thread.run { [self] in
             guard var tree = skeleton().map({ RootTree($0) }) else { return paths }

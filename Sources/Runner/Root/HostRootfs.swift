@@ -15,12 +15,12 @@ final class HostRootfs: @unchecked Sendable {
 
     private let directory: String
     private let host: String
-    /// Held while a skeleton is checked or built.
+    /// Held while a root file system is checked or built.
     private let building = NSLock()
     private var links: EtcLinks?
     private var current: Skeleton?
     private let lock = NSLock()
-    /// The skeletons that each container may be using.
+    /// The generated root directories that each container may be using.
     private var users: [ContainerID: [String]] = [:]
 
     private static let directories = [
@@ -28,19 +28,19 @@ final class HostRootfs: @unchecked Sendable {
         "var", "var/tmp",
     ]
 
-    /// Where a task finds the list of what its `/etc` lacks, and why.
+    /// The container path of the file that lists what was omitted from `/etc`, and why.
     static let omissionsPath = "/etc/magpie-omitted"
 
-    /// Keeps skeletons in `directory`; `host` is the prefix of the host's paths, for tests.
+    /// Keeps the generated roots in `directory`; tests set `host` to prefix the host's paths.
     init(directory: String, host: String = "") throws(RunnerError) {
         self.directory = directory
         self.host = host
         try Files.makeDirectory(directory, mode: 0o755)
     }
 
-    /// The path of an up-to-date skeleton, kept until the container is released.
+    /// The path of an up-to-date root file system, kept until the container is released.
     ///
-    /// - Throws: `RunnerError` when a new skeleton cannot be written.
+    /// - Throws: `RunnerError` when a new one cannot be written.
     func acquire(for container: ContainerID?) throws(RunnerError) -> String {
         building.lock()
         defer { building.unlock() }
@@ -56,13 +56,13 @@ final class HostRootfs: @unchecked Sendable {
         return "\(directory)/\(skeleton.name)"
     }
 
-    /// Keeps all existing skeletons for a container of an earlier daemon, which may use any of them.
+    /// Retains all generated roots for an earlier daemon's container, which may use any of them.
     func adopt(_ container: ContainerID) {
         let names = Files.names(in: directory)
         lock.withLock { users[container] = names }
     }
 
-    /// Releases a container's skeletons; outdated ones are removed when the next is built.
+    /// Releases a container's root directories; outdated ones are removed when the next is built.
     func release(_ container: ContainerID) {
         lock.withLock { users[container] = nil }
     }

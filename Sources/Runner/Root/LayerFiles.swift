@@ -62,7 +62,7 @@ struct LayerFiles {
         for local in plan.spec.localPaths { link(local, to: top, in: &tree) }
         linkBelowHome(in: &tree)
         guard let cache = plan.home.cache else { return }
-        // The runtime would make the folders above a sent cache entry too, but owned by root.
+        // Create the parents of folders mounted inside the cache, or root would own them.
         for folder in plan.software.folders where folder.target.starts(with: cache.target) {
             HomeCaches.makeFolders(
                 folder.target.dropFirst(cache.target.count), in: cache.source, for: user)
@@ -80,7 +80,7 @@ struct LayerFiles {
             let names = Files.components(path)
             guard names.count > local.count, names.starts(with: local) else { continue }
             let place = home + names.dropFirst(local.count)
-            // The task must own the parent folders, to create caches beside an uploaded one.
+            // The task must own the parent folders, to create caches beside an uploaded path.
             for depth in (home.count + 1)..<place.count {
                 let inside = Files.path(place[..<depth])
                 guard tree.resolve(inside) == Array(place[..<depth]), isFree(place[..<depth], tree),
@@ -138,11 +138,11 @@ struct LayerFiles {
         }
     }
 
-    /// Makes a directory in the layer where the image's links lead, and returns its path on the host.
+    /// Creates a directory in the layer, following the image's symlinks; returns its host path.
     ///
     /// An overlay shows the upper directory's owner and mode, so those of the image are copied.
     ///
-    /// - Returns: `nil` when the image has something other than a directory on the way.
+    /// - Returns: `nil` if a component of the path is not a directory in the image.
     private func makeDirectory(_ path: String) throws(RunnerError) -> String? {
         guard let components = lower.resolve(path), !components.isEmpty else { return nil }
         if let names = plan.home.pathInWork(components) {

@@ -1,6 +1,6 @@
 import Model
 
-/// Replaces the locales of the submitter's shell that a container lacks.
+/// Substitutes a fallback for each of the submitter's locales that the container lacks.
 ///
 /// With a missing locale, programs would fall back to `C` and treat each byte as a character.
 enum LocaleFallback {
@@ -9,7 +9,7 @@ enum LocaleFallback {
     /// How much of `locale-archive` is searched; locale names start after about 11 KiB.
     private static let archiveStartSizeBytes = 256 << 10
 
-    /// Changes the plan's variables; returns the first locale that is missing.
+    /// Replaces missing locales in the plan's environment; returns the first missing one.
     static func apply(to plan: inout ContainerPlan) -> String? {
         var missing: [String] = []
         for setting in plan.spec.localVariables {
@@ -32,7 +32,7 @@ enum LocaleFallback {
                 .contains(Array("\0\(stored)\0".utf8)) == true
     }
 
-    /// The C library's own spelling: `de_DE.UTF-8@euro` is `de_DE.utf8@euro`.
+    /// Normalizes a locale name as glibc does: `de_DE.UTF-8@euro` becomes `de_DE.utf8@euro`.
     private static func normalized(_ name: String) -> String {
         guard let dot = name.firstIndex(of: ".") else { return name }
         let end = name[dot...].firstIndex(of: "@") ?? name.endIndex

@@ -7,7 +7,7 @@ struct ReadOnlyCheck {
 
     private let lines: [Line]
 
-    /// The kernel's interfaces, through which a task could lift its own limits.
+    /// The kernel file system types through which a task could lift its own limits.
     private static let kernelTypes: Set<String> = ["sysfs", "cgroup", "cgroup2"]
 
     /// Reads the content of `/proc/PID/mountinfo`.
@@ -34,7 +34,7 @@ struct ReadOnlyCheck {
     /// Whether another mount lies over this one, as a volume at `/dev/shm` does over the default.
     private func isHidden(_ line: Line) -> Bool {
         if lines.contains(where: { $0.parent == line.id && $0.point == line.point }) { return true }
-        // Also hidden if it or an ancestor has a sibling mounted on an enclosing directory.
+        // A mount is also hidden if a sibling mount covers it or one of its ancestors.
         let ancestors = sequence(first: line) { child in lines.first { $0.id == child.parent } }
         return ancestors.prefix(lines.count).contains { mount in
             lines.contains {

@@ -15,7 +15,7 @@ struct RootTree {
     let path: String
     /// The user whose permissions apply to every file access; `nil` for the daemon's.
     let account: UnixAccount?
-    /// In the order in which the runtime mounts them: a later one hides an earlier one.
+    /// The mounts, in the runtime's order: a later one hides an earlier one.
     private(set) var mounts: [Mount] = []
     /// The targets of symlinks that are yet to be created, by resolved path.
     private var links: [[String]: String] = [:]
@@ -26,7 +26,7 @@ struct RootTree {
     /// `ST_NOEXEC`, which Glibc does not expose to Swift.
     private static let noexecFlag: UInt = 8
 
-    /// An empty `path` means the host's own root.
+    /// Makes a tree rooted at `path`; an empty path means the host's `/`.
     init(_ path: String, as account: UnixAccount? = nil) {
         self.account = account
         self.path = path.isEmpty ? "/" : path
@@ -59,10 +59,10 @@ struct RootTree {
         mounts.append(Mount(target: resolved, source: source, isReadOnly: isReadOnly))
     }
 
-    /// Adds a link that is yet to be made.
+    /// Records a symlink that will be created later, so that lookups already follow it.
     mutating func addLink(at resolved: [String], to target: String) { links[resolved] = target }
 
-    /// Whether a link is yet to be made at or below a resolved path.
+    /// Whether a symlink is planned at or below a resolved path.
     func hasLink(below resolved: [String]) -> Bool {
         links.keys.contains { $0.starts(with: resolved) }
     }
@@ -141,7 +141,7 @@ struct RootTree {
             guard let place = resolve(wanted).flatMap(place(of:)) else { return nil }
             (base, rest) = (place.base, Files.path(place.rest))
         }
-        // Try both identities: the node's folders need root, and NFS needs the user.
+        // Try as both the daemon and the user: the node's folders need root, and NFS the user.
         let host = HostPaths(account: account)
         func openBase(_ flags: Int32) -> Descriptor? {
             Descriptor(path: base, flags) ?? host.open(base, flags)

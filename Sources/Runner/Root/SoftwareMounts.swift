@@ -1,9 +1,9 @@
 import Glibc
 import Model
 
-/// Where a task's installed folders, their links and its data sets are in its container.
+/// The container paths of a task's installed folders, their symlinks, and its data sets.
 struct SoftwareMounts {
-    /// Layers that the launcher stacks, and the runtime mounts.
+    /// The layers of one overlay, which the launcher assembles and the runtime mounts.
     struct Stack {
         let target: [String]
         /// The layers, topmost first.
@@ -18,7 +18,7 @@ struct SoftwareMounts {
     }
 
     private(set) var folders: [Stack] = []
-    /// The read-only host directories that get extra entries, outer ones first.
+    /// The read-only host directories overlaid to add symlinks or mount points, outer ones first.
     private(set) var extended: [[String]] = []
     private var inRoot: [Addition] = []
     private var inWork: [Addition] = []
@@ -37,7 +37,7 @@ struct SoftwareMounts {
     /// The links in `/work`, which do not count as outputs.
     var linksInWork: [[String]] { inWork.map(\.path) }
 
-    /// Adds the links; they come before volumes, whose targets may lead through them.
+    /// Adds the software's symlinks; call before adding volumes, whose targets may follow them.
     mutating func addLinks(of software: TaskSoftware, to tree: inout RootTree, work: [String])
         throws(RunnerError)
     {
@@ -68,7 +68,7 @@ struct SoftwareMounts {
         }
     }
 
-    /// Adds the folders, after all other mounts; `layers` has each folder's layers.
+    /// Mounts installed folders and data sets after all other mounts, each from its `layers`.
     mutating func addFolders(
         of spec: TaskSpec, layers: [[String]], to tree: inout RootTree,
         volumes: [String],
@@ -141,7 +141,7 @@ struct SoftwareMounts {
         extended.sort { $0.count < $1.count }
     }
 
-    /// The overlay for each of the `extended` directories.
+    /// The overlays that add symlinks or mount points to read-only host directories.
     func extensions(_ paths: ContainerPaths) -> [Stack] {
         extended.enumerated().map {
             Stack(target: $1, layers: ["\(paths.layer)/added-\($0)", Files.path($1)])
@@ -198,7 +198,7 @@ struct SoftwareMounts {
 }
 
 extension ContainerPlan {
-    /// The overlays of extended directories, then of installed folders, with their mount points.
+    /// The overlays on host directories, then those of installed folders, with their mount points.
     func stacks(_ paths: ContainerPaths) -> [(stack: SoftwareMounts.Stack, pin: String)] {
         (software.extensions(paths) + software.folders).enumerated().map {
             ($1, "\(paths.bundle)/stack-\($0)")

@@ -1,27 +1,28 @@
 import Model
 import OperatingSystem
 
-/// Where a task of a project has its project, its home and its cache (`Docs/Internals/Decisions/0117`).
+/// The container paths of the submitter's project, home and cache
+/// (`Docs/Internals/Decisions/0117`).
 ///
-/// The plan's `RootTree` has the project's path as a link to `/work`, so that all rules for `/work`
-/// hold for both names. Only the bundle turns that link into a second mount.
+/// The plan's `RootTree` models the project's path as a symlink to `/work`, so that all rules for
+/// `/work` hold for both paths. Only the OCI bundle turns that link into a second mount.
 struct TaskHome {
     /// The project's second mount point; `nil` if it is only at `/work`.
     private(set) var project: [String]?
-    /// Where the submitter's home is; `nil` if the container cannot have it.
+    /// The container path of the submitter's home; `nil` if it cannot be placed there.
     private(set) var folder: [String]?
-    /// The `HOME` of the task, if that is the submitter's.
+    /// The submitter's `HOME` value, if the task uses it as its own.
     private(set) var variable: String?
-    /// The link by which the submitter's `HOME` leads to `folder`, if it needs one.
+    /// The symlink from the submitter's `HOME` path to `folder`, if the two differ.
     private(set) var link: (place: [String], target: String)?
     /// Whether `folder` is a mount of `TaskFiles.homeFolder`, so that its files can be outputs.
     private(set) var isInWork = false
-    /// The lasting cache: its folder on the node, and its mount point.
+    /// The cache that persists between tasks: its folder on the node, and its mount point.
     private(set) var cache: (source: String, target: [String])?
-    /// Why the container lacks something that the submitter expects.
+    /// Notes for the user on why the container's paths differ from the submitter's.
     private(set) var notes: [String] = []
 
-    /// Finds the home's place in a tree that has only the host's directories mounted.
+    /// Decides where the submitter's home goes; `tree` must have only host directories mounted.
     init(for spec: TaskSpec, in tree: inout RootTree) {
         guard spec.livesAtHome, let path = spec.localHome, let place = tree.resolve(path),
             Self.isFree(place, for: spec, in: tree)
@@ -59,19 +60,20 @@ struct TaskHome {
         project = place
     }
 
-    /// Whether the task is to have its project's lasting `~/.cache`.
+    /// Whether the task gets its project's persistent `~/.cache`.
     func hasHomeCache(_ spec: TaskSpec) -> Bool {
         variable != nil && spec.cacheGeneration != nil && !spec.localPaths.isEmpty
     }
 
-    /// Where a task without that wants a lasting cache; Python's workers share values there.
+    /// The persistent cache's path from `MAGPIE_NODE_CACHE`, for a task without a `~/.cache` mount;
+    /// Python workers share values there.
     static func otherCachePath(of spec: TaskSpec) -> String? {
         let prefix = "MAGPIE_NODE_CACHE="
         return spec.environment.last { $0.hasPrefix("\(prefix)/") }
             .map { String($0.dropFirst(prefix.count)) }
     }
 
-    /// Mounts the lasting cache, unless the task has something of its own there.
+    /// Mounts the persistent cache, unless a mount or symlink of the task is in the way.
     mutating func mountCache(_ source: String, for spec: TaskSpec, in tree: inout RootTree) {
         let path =
             hasHomeCache(spec) ? variable.map { "\($0)/.cache" } : Self.otherCachePath(of: spec)
@@ -85,15 +87,15 @@ struct TaskHome {
         tree.mount(source, at: Files.path(target), isReadOnly: false)
     }
 
-    /// The path of a resolved one in `/work`, if it lies in a home that is mounted from there.
+    /// Maps a resolved path in the task's home to one below `/work`, if the home is stored there.
     func pathInWork(_ resolved: [String]) -> [String]? {
         guard isInWork, let folder, resolved.starts(with: folder) else { return nil }
         return [TaskFiles.homeFolder] + resolved.dropFirst(folder.count)
     }
 
-    /// The spec with the project's own path in place of `/work`, wherever the client has put that.
+    /// Replaces `/work` with the submitter's project path in the spec's client-generated paths.
     ///
-    /// Both names lead to the same files, but programs record the one that they were started with.
+    /// Both paths lead to the same files, but programs record the one that they were started with.
     func relocating(_ spec: TaskSpec) -> TaskSpec {
         guard let top = project.map(Files.path) else { return spec }
         func moved(_ text: String) -> String {
@@ -106,14 +108,14 @@ struct TaskHome {
         spec.workingDirectory = spec.workingDirectory.map(moved)
         if let program = spec.command.first { spec.command[0] = moved(program) }
         spec.environment = spec.environment.map { setting in
-            // A search path cannot name a folder that has a colon.
+            // A colon-separated search path cannot contain a folder with a colon in its name.
             let key = setting.prefix { $0 != "=" }
             guard chosen.contains(key), !top.contains(":") else { return setting }
             let entries = setting.dropFirst(key.count + 1).split(
                 separator: ":", omittingEmptySubsequences: false)
             return "\(key)=" + entries.map { moved(String($0)) }.joined(separator: ":")
         }
-        // A shell takes its logical path from here, as at home behind a link.
+        // Set `PWD`, so that a shell shows the same symlinked path as on the submitter's machine.
         if let logical = spec.localPaths.dropFirst().first, let folder = spec.workingDirectory,
             Self.path(folder, liesIn: top)
         {
@@ -123,7 +125,7 @@ struct TaskHome {
         return spec
     }
 
-    /// The container's paths of `/work`'s folders, the most specific first.
+    /// The container paths at which `/work` or its folders appear, the most specific first.
     func names(ofWork work: [String]) -> WorkNames {
         var names = WorkNames(top: Files.path(work))
         if let project { names.add(Files.path(project), for: "") }
@@ -136,7 +138,7 @@ struct TaskHome {
     )
         throws(RunnerError)
     {
-        // A parent's outputs may have such a folder too. No link may lead to it.
+        // The home folder may also come from a dependency's outputs. It must not be a symlink.
         let source = work.source.map { "\($0)/\(TaskFiles.homeFolder)" }
         let status = source.flatMap(Files.status)
         guard !spec.homePaths.isEmpty || status?.isDirectory == true else { return }
@@ -161,7 +163,7 @@ struct TaskHome {
             && Files.names(in: tree.path + path).isEmpty
     }
 
-    /// Whether a mount at a resolved path neither hides nor lies in anything that the container needs.
+    /// Whether a mount at `place` neither hides nor lies inside a path that the container needs.
     private static func isFree(
         _ place: [String], for spec: TaskSpec, in tree: RootTree, allowsTmpfs: Bool = false
     )

@@ -10,7 +10,7 @@ enum DelegatedGroup {
     /// How long systemd may take to move a process.
     private static let moveTimeMax: Duration = .seconds(10)
 
-    /// The group's path, if this process is inside it; only then may it move processes there.
+    /// The delegated cgroup's path, if this process is in it and so may move processes there.
     static var current: String? {
         own?.hasPrefix(manager + "/") == true && hasControllers == true ? manager : nil
     }

@@ -10,10 +10,10 @@ enum RootlessSetup {
         var group: UInt32
         /// The user name; `nil` when unknown.
         var name: String?
-        /// `/etc/subuid` and `/etc/subgid`.
+        /// The content of `/etc/subuid`; the next field holds `/etc/subgid`.
         var subordinateUsers = ""
         var subordinateGroups = ""
-        /// `newuidmap` and `newgidmap`, if both are there.
+        /// The paths of `newuidmap` and `newgidmap`, if both are installed.
         var mappers: [String]?
 
         /// The namespace's UID and GID maps, and whether writing them needs `mappers`.

@@ -2,12 +2,12 @@
 ///
 /// `Docs/Internals/NVIDIA.md` gives the source of each assumption.
 package struct DriverReport: Equatable, Sendable {
-    /// One card; a figure that the driver does not give is `nil`.
+    /// One GPU; a value that the driver does not report is `nil`.
     struct Card: Equatable, Sendable {
         let uuid: String
-        /// The N of its `/dev/nvidiaN`.
+        /// The card's minor number: the N in `/dev/nvidiaN`.
         let minor: UInt64
-        /// The short name of its model, such as `A100` or `RTX 4090`.
+        /// The card's short model name, such as `A100` or `RTX 4090`.
         let model: String
         let memoryBytes, usedBytes, percent: UInt64?
         /// Whether MIG partitions the card.
@@ -124,7 +124,7 @@ extension DriverReport.Process {
     }
 }
 
-/// A number, with MiB as bytes; `nil` for `N/A`, `[Not Supported]` and their like.
+/// Parses a number, converting MiB to bytes; `nil` for `N/A`, `[Not Supported]` and the like.
 private func figure(_ text: String?) -> UInt64? {
     UInt32((text ?? "").prefix { $0 != " " }).map {
         UInt64($0) << (text?.hasSuffix("MiB") == true ? 20 : 0)

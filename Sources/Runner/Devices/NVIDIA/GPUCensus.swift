@@ -21,7 +21,7 @@ package struct GPUCensus: Sendable {
     private var known: [DriverReport.Card] = []
     /// The latest successful report.
     private var answer: DriverReport?
-    /// Why the queries since `answer` have failed.
+    /// Why driver queries have failed since the last successful one.
     private var failure: String?
     /// Whether a version mismatch was seen; only a successful query clears it.
     private var isMismatch = false
@@ -30,7 +30,7 @@ package struct GPUCensus: Sendable {
 
     /// A card is busy if outside programs use more than its memory divided by this.
     private static let busyDivisor: UInt64 = 10
-    /// How many outside programs a reading names.
+    /// The most programs outside Magpie that a `GPUReading` lists.
     private static let outsidersMax = 3
 
     /// Starts without a driver report.
@@ -111,7 +111,7 @@ package struct GPUCensus: Sendable {
         ].compactMap { $0 }
     }
 
-    /// The label for the model of the offered GPUs, if they are alike.
+    /// The node label for the offered GPUs' model, if all are the same model.
     package func label(for inventory: DeviceInventory) -> String? {
         let models = Set(
             inventory.offered.filter { $0.spec.resource == ResourceCounts.gpu }.map {
@@ -148,7 +148,7 @@ package struct GPUCensus: Sendable {
                 // Assume that the last report's processes use the card until they exit.
                 processes.removeAll { !Files.exists("/proc/\($0.id)") }
             }
-            // A PID missing from our `/proc` may be the task's, so don't count it as outside.
+            // A PID missing from our `/proc` may be the task's, so it is not an outside program.
             let outsiders = processes.filter { process in
                 tasks[entry.device].map {
                     !$0.contains(process.id) && Files.exists("/proc/\(process.id)")

@@ -27,7 +27,7 @@ package final class GPUDriver: Sendable {
     /// The output limit; large, since each card lists all its supported clocks.
     private static let outputSizeBytesMax = 16 << 20
 
-    /// `nil` if the program is not installed.
+    /// Prepares to query `nvidia-smi`; `nil` if it is not installed.
     package init?(
         program: String? = Programs.locate("nvidia-smi"), timeMax: Duration = answerTimeMax
     ) {
