@@ -19,9 +19,9 @@ struct BenchNode: Sendable {
         return FilePath(own.deletingLastPathComponent().appendingPathComponent(program).path)
     }
 
-    /// Runs `body` on a cluster that has all its voters, and stops the daemons even on error.
+    /// Runs `body` once a new cluster has all its voters; stops the daemons even on error.
     ///
-    /// `daemon` selects another version's program; the default is the one beside this program.
+    /// `daemon` is the executable to test; the default is in the benchmark program's folder.
     static func withCluster<Result>(
         of count: Int, in folder: String, daemon: FilePath = path("daemon"),
         options: [String] = [], _ body: ([BenchNode]) async throws -> Result

@@ -298,7 +298,7 @@ final class ClaimNode: @unchecked Sendable {
     }
 }
 
-/// The claimers' results; accessed by one event loop at a time.
+/// The results of the concurrent claim loops; accessed by one event loop at a time.
 final class ClaimCount: @unchecked Sendable {
     /// Milliseconds from each request to its grant.
     var latencies: [Double] = []

@@ -35,7 +35,7 @@ struct QueueBenchmark: ParsableCommand {
         print(String(decoding: json, as: UTF8.self))
     }
 
-    /// The median over the rounds of each queue's mean times.
+    /// Times a node with 1,000 and one with 100,000 queued tasks; reports medians over `rounds`.
     private func compare(_ mix: QueueMix, nodeCount: Int) -> [String: Any] {
         let nodes = [1_000, 100_000].map { BackloggedNode(mix, queued: $0, nodeCount: nodeCount) }
         var times: [[BackloggedNode.Times]] = [[], []]
@@ -71,11 +71,11 @@ private struct QueueMix {
 private final class BackloggedNode {
     /// Mean times in microseconds.
     struct Times {
-        /// One stealing pass, until it finds no further task.
+        /// The time of one stealing pass, which ends when it finds no further task.
         var choice = 0.0
-        /// One stealing pass, plus queueing, claiming and ending one task.
+        /// The time of one stealing pass, plus queueing, claiming and ending one task.
         var cycle = 0.0
-        /// The search for waiting tasks that smaller ones overtake; it runs at most once a second.
+        /// The time to find waiting tasks overtaken by smaller ones; done at most once a second.
         var look = 0.0
     }
 
@@ -162,7 +162,7 @@ private final class BackloggedNode {
         offer(Self.small, line)
     }
 
-    /// Queues a task, always with time zero: equal ages are the costliest case for choosing a task.
+    /// Queues a task with arrival time zero, since equal ages make choosing a task slowest.
     private func offer(_ resources: Resources, _ line: Int) {
         stealer.offer(
             TaskID(Wide128(high: random.next(), low: UInt64(line))), resources: resources,

@@ -70,7 +70,7 @@ final class RunnerLane: @unchecked Sendable {
         throw BenchFailure("the runner says nothing any more")
     }
 
-    /// The configuration that the runner writes for a spec.
+    /// The OCI configuration that the runner writes for a task spec.
     func sampleConfiguration(_ spec: TaskSpec) async throws -> Data {
         let (id, events) = begin()
         defer {

@@ -172,7 +172,7 @@ struct TableBenchmark: ParsableCommand {
         report["field_cancel_bytes"] = size(.cancel(id(1)))
     }
 
-    /// Measures how updates propagate when the replicas take turns to make 1,000 a second.
+    /// Measures how updates spread when the replicas, in turn, make 1,000 updates a second.
     private func measureDissemination(_ count: Int, into report: inout [String: Double]) {
         var cluster = TableCluster(count: count)
         for number in 0..<updates / 2 { submit(number, at: number % count, in: &cluster) }

@@ -31,11 +31,11 @@ struct TableCluster {
     /// The bytes sent, without envelopes.
     var sentSizeBytes = 0
     var messageCount = 0
-    /// How many deltas arrived anywhere.
+    /// The total number of deltas that all replicas received.
     var deltaCount = 0
     var messageSizeBytesMax = 0
 
-    /// Makes `count` empty replicas that know each other; with `keepsDisks`, one may be restarted.
+    /// Makes `count` empty replicas that know each other; `restart` requires `keepsDisks`.
     init(count: Int, keepsDisks: Bool = false) {
         disks = Array(repeating: [:], count: count + 1)
         self.keepsDisks = keepsDisks

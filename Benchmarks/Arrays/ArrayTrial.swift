@@ -34,7 +34,7 @@ struct ArrayTrial {
         return rate
     }
 
-    /// Times two steps, in seconds: submitting an array, and canceling it until it has ended.
+    /// The seconds that submitting an array takes, and the seconds from its cancel to its end.
     func submitAndCancel(members: Int) async throws -> (submit: Double, cancel: Double) {
         var array = ""
         let submit = try await timeInSeconds {
@@ -94,7 +94,7 @@ struct ArrayTrial {
             daemonMilliseconds: (try node.cpuMilliseconds() - before) / Double(count))
     }
 
-    /// Starts a task that takes the whole node until it is canceled.
+    /// Starts a task that occupies the whole node until it is canceled.
     private func block() async throws -> String {
         let options = ["run", "-d", "--cpus", "4", "--grace", "0s"]
         let task = try await node.client(options + ["sleep", "3600"]).trimmed

@@ -20,7 +20,7 @@ struct HyperQueue {
             print(time.monotonic() - began)
         """
 
-    /// Makes a runner; `nil` if the interpreter does not have the package.
+    /// Fails if the Python interpreter lacks the HyperQueue package.
     init?(python: String) async {
         guard (try? await Tool.run("/usr/bin/env", [python, "-c", "import hyperqueue"])) != nil
         else { return nil }

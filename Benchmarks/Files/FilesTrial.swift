@@ -114,7 +114,7 @@ struct FilesTrial {
         return result.closureResult
     }
 
-    /// Polls a process's peak memory until canceled, since the value is gone once it exits.
+    /// Polls a process's peak memory until canceled, as it is unreadable after the process exits.
     private static func peakMiB(of process: Int32) async -> Double {
         var peak = 0.0
         while (try? await Task.sleep(for: .milliseconds(50))) != nil {

@@ -87,8 +87,8 @@ struct InputsBenchmark: AsyncParsableCommand {
         try FileManager.default.createDirectory(atPath: project, withIntermediateDirectories: true)
         try Self.sweep.write(toFile: "\(project)/sweep.py", atomically: false, encoding: .utf8)
         let shell = Shell(node: node, folder: folder, project: project, venv: venv)
-        // For a fair comparison, both commands run two single-threaded processes at a time (the
-        // daemon offers four cores). The local run may cache Python bytecode, as most users' do.
+        // For a fair comparison, `xargs` and Magpie each run two single-threaded processes at a
+        // time (the daemon offers four cores). Allow Python's bytecode cache, as most users do.
         let prelude = #"seq 20 >points; . "$VENV/bin/activate"; unset PYTHONDONTWRITEBYTECODE; "#
         let times = try await compare(
             [

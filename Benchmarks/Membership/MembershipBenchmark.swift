@@ -37,8 +37,8 @@ struct MembershipBenchmark: AsyncParsableCommand {
             try MembershipNetwork.enter(
                 Array(CommandLine.arguments.dropFirst()) + ["--is-inside"])
         }
-        // The folder's name contains the process ID, which is the same in every PID namespace. Add
-        // a random number to keep the name unique.
+        // The process ID in the folder's name is not unique, since each benchmark run has its own
+        // PID namespace. So add a random number.
         try await BenchFolder.use("membership-\(Int.random(in: 10_000...99_999))") { folder in
             let signals = MembershipBenchmark.endOnSignals(removing: folder)
             try BenchFolder.print(try await measure(in: folder))

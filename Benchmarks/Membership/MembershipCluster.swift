@@ -135,7 +135,7 @@ final class MembershipCluster {
         return (end - begin) / .seconds(1)
     }
 
-    /// The seconds from `begin` until the first and the last observer show `subject` in `state`.
+    /// The seconds from `begin` until the first observer, and the last, sees `subject` in `state`.
     func secondsUntil(
         _ subject: Int, is state: ShownState, by observers: [Int],
         since begin: ContinuousClock.Instant
@@ -156,7 +156,7 @@ final class MembershipCluster {
 
     /// Polls the condition, and returns whether it became true before the timeout.
     ///
-    /// The ledger records exact times, so polling can be slow.
+    /// Slow polling costs no precision, since `MembershipLedger` records the exact times.
     func wait(until condition: () -> Bool) async -> Bool {
         let end = ContinuousClock.now + .seconds(MembershipCluster.patienceSeconds)
         while !condition() {

@@ -14,7 +14,7 @@ struct MemberPlace: Sendable {
     var address: String { "\(MembershipNetwork.address(of: number)):7946" }
 }
 
-/// How a member comes into its cluster.
+/// Whether a starting member bootstraps, joins or rejoins its cluster.
 enum MemberEntrance: Sendable {
     case bootstrapping
     case joining(seed: String, token: String)

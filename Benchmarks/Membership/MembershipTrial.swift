@@ -70,7 +70,7 @@ struct MembershipTrial {
         }
     }
 
-    /// Counts the failure reports since `begin`, except those that `isDue` expects.
+    /// Counts the failure reports since `begin`, except expected ones, for which `isDue` is true.
     private mutating func count(
         _ name: String, since begin: ContinuousClock.Instant,
         unless isDue: (MembershipLedger.Change) -> Bool = { _ in false }

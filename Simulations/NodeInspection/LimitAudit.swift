@@ -4,7 +4,7 @@ package import Model
 @testable import Scheduling
 @testable import Table
 
-/// Checks a node's limits by recounting its table, independently of its ledger.
+/// Checks submitters' limits by recounting a node's table, instead of trusting its running totals.
 package struct LimitAudit {
     fileprivate let limits: LimitTable
     fileprivate let ledger: LimitLedger
@@ -17,13 +17,13 @@ package struct LimitAudit {
     /// Whether anybody has a limit.
     package var isInForce: Bool { limits.isInForce }
 
-    /// The submitters with a setting, sorted; `nil` stands for the default.
+    /// The submitters that have a limit setting, sorted; `nil` stands for the default limits.
     package var owners: [String?] {
         Set(limits.rows.filter { $0.setting != .unset }.map(\.key.submitter)).sorted()
             .map { $0.isEmpty ? nil : $0 }
     }
 
-    /// What each submitter's tasks reserve, by the table.
+    /// The resources that each submitter's tasks reserve, recounted from the task table.
     package var held: [String: Resources] {
         let specs = table.records.filter { $0.state == .claimed || $0.state == .running }.map(
             \.spec)
@@ -32,7 +32,7 @@ package struct LimitAudit {
             uniquingKeysWith: +)
     }
 
-    /// What each submitter's tasks reserve, by the node's ledger.
+    /// The resources that each submitter's tasks reserve, according to the node's running totals.
     package var counted: [String: Resources] { ledger.reserved }
 
     /// A submitter's limit; `nil` when there is none.
@@ -50,7 +50,7 @@ package struct LimitAudit {
 }
 
 extension RunningNode {
-    /// The node's limits, and what they apply to.
+    /// The submitters' limits as this node knows them, with the usage that counts against them.
     package var limitAudit: LimitAudit {
         ask { node in
             let stealer = node.dispatcher.scheduler.stealer

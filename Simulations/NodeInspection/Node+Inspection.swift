@@ -11,7 +11,7 @@ package import Raft
 
 /// What the simulator's checks read from a node.
 extension Node {
-    /// The trees that the task table names, in rising order.
+    /// The trees that the task table refers to, sorted by digest.
     package var namedTrees: [BlobDigest] { content.trees.index.uses.keys.sorted() }
 
     /// The last entry of the lock's log that this node has applied, 0 when it has none.

@@ -32,7 +32,7 @@ package struct DecodedDeltas: Sendable {
     /// The number of readable deltas.
     package var count: Int { deltas.readable.count }
 
-    /// Reads a push or a message of records; empty for others.
+    /// Decodes the deltas of a `push` or `records` table message; other messages give none.
     package init(table bytes: [UInt8]) {
         switch try? TableMessage(decoding: bytes) {
         case .push(_, _, let deltas), .records(let deltas, _, _): self.deltas = deltas

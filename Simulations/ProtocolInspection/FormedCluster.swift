@@ -18,7 +18,7 @@ package struct FormedCluster: Sendable {
         /// The metadata that the member advertises.
         package var metadata: NodeMetadata
 
-        /// Makes a seat.
+        /// Describes one initial member.
         package init(key: NodeKey, boot: BootID, address: PeerAddress, metadata: NodeMetadata) {
             self.key = key
             self.boot = boot
@@ -31,9 +31,9 @@ package struct FormedCluster: Sendable {
     let ring: KeyRing
     let table: MemberTable
 
-    /// Forms the cluster; the first seat is the bootstrap node and sponsors all others.
+    /// Forms the cluster; the first of `seats` is the bootstrap node and sponsors all others.
     ///
-    /// - Throws: `outOfBounds` when there are more than `KeyRing.membersMax`, or none.
+    /// - Throws: `outOfBounds` when there are more than `KeyRing.membersMax` members, or none.
     package init(
         _ seats: [Seat], nonce: UInt64, scheme: any SignatureScheme, at now: Instant
     ) throws(CodecError) {

@@ -7,9 +7,9 @@ package import Model
 package struct CommittedClose: Hashable, Sendable {
     /// The task.
     package var task: TaskID
-    /// How it ended.
+    /// How the task ended.
     package var outcome: TaskOutcome
-    /// The claim that closed it; `nil` when nobody held it.
+    /// The token of the claim that closed the task; `nil` if the task was unclaimed.
     package var token: FencingToken?
     /// The dot of the task's submission, if the lock knows it.
     package var birth: BirthDot?

@@ -14,7 +14,7 @@ extension LockNode {
     /// Equal on all voters that have applied the same entries.
     package var tableBytes: [UInt8] { log.table.encoded }
 
-    /// The sets that each need a majority, as far as this node knows: two during a change of voters.
+    /// The voter sets that each need a majority, as this node knows them; two during a change.
     package var voterSets: [[NodeID]] {
         guard isLogMember else { return [] }
         return [log.engine.members.voters, log.engine.members.outgoingVoters].filter { !$0.isEmpty }
@@ -24,9 +24,9 @@ extension LockNode {
 extension RaftEngine {
     /// One committed entry, with a fingerprint of its content.
     package struct CommittedEntry: Hashable, Sendable {
-        /// Its place in the log.
+        /// The entry's index in the log.
         package var index: UInt64
-        /// The term of the leader that made it.
+        /// The term of the leader that created the entry.
         package var term: UInt64
         /// A hash of the entry's encoding.
         package var print: UInt64

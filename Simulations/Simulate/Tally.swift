@@ -20,7 +20,7 @@ struct Tally: Encodable {
     var entriesCompared = 0
     /// Runs in which a minority stayed down while the rest had to make progress.
     var minorities = 0
-    /// Daemons that stopped because a duplicate had their key.
+    /// Daemons that stopped because another daemon ran with the same node key.
     var clonesStopped = 0
     /// How many runs had each kind of fault, and how often it occurred; a continuous fault counts
     /// once per run.

@@ -17,7 +17,7 @@ package protocol AdminSettings {
 /// The actions that operator requests and lifecycle changes ask `Node` to perform.
 package enum Action: TargetAction {
     case common(CommonAction)
-    /// Write rows to disk, and report the result to their owner, if any.
+    /// Write rows to disk, and report the result to the component that `AdminWrite` names, if any.
     case persist([DurableWrite], for: AdminWrite?)
     case timer(AdminTimer, due: Instant)
     case table(TableEvent)
@@ -33,7 +33,7 @@ package enum Action: TargetAction {
     case wakeScheduler
     /// Carry out a command about this node's drain.
     indirect case drain(DrainCommand, for: DrainStore.Asker)
-    /// Stop handing over file trees and tasks.
+    /// Stop copying this node's file trees and tasks to peers for a drain or leave.
     case cancelHandover
     /// The node stays in the cluster after all, and takes work again unless it is being drained.
     case abortLeave
@@ -45,9 +45,9 @@ package enum Action: TargetAction {
 
 /// The owner of a disk write, which is notified of the result.
 package enum AdminWrite: Sendable {
-    /// The rows of a rotated key; the driver then stores the key itself.
+    /// The write of a key rotation's rows, after which the driver stores the new key itself.
     case key(PublicKey)
-    /// The row of this node's drain.
+    /// The write of this node's drain state.
     case drain
     /// A write for a client, which then gets this reply.
     case client(RequestID, NodeReply)

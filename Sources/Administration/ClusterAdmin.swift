@@ -10,7 +10,7 @@ package import Model
 package struct ClusterAdmin: Sendable {
     /// The deadlines of the operations.
     package enum Timer {
-        /// The request to forget this node timed out in the lock.
+        /// The lock did not answer in time the request to forget the given node.
         case forgetUnanswered(NodeID)
         /// The eviction timed out before the lock confirmed it.
         case evictionUnanswered(RequestID)
@@ -74,7 +74,7 @@ package struct ClusterAdmin: Sendable {
         }
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an operation's expired timer, unless the timer is obsolete.
     package mutating func expired(
         _ timer: Timer, _ membership: Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {

@@ -176,11 +176,11 @@ extension Membership {
 
 /// When and by whom a node was evicted.
 package struct EvictionStatus: Hashable, Sendable {
-    /// The time of the eviction, by its author's clock.
+    /// The time of the eviction, by the clock of the node that requested it.
     package var time: WallTime
     /// The member at which the eviction was requested.
     package var author: NodeID
-    /// The author's name, if known.
+    /// The name of the node that requested the eviction, if known.
     package var authorName: String?
 
     fileprivate var attribution: String { "by \(authorName ?? "\(author)") at \(time)" }

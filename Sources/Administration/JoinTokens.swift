@@ -6,7 +6,7 @@ package import Model
 package enum JoinTokens {
     private static let lifetimeMax: Duration = .seconds(365 * 86_400)
 
-    /// Issues a token that admits `usesMax` nodes, or any number.
+    /// Issues a join token that admits `usesMax` nodes; `nil` means no limit.
     package static func issue(
         _ lifetime: Duration, usesMax: UInt32?, for request: RequestID,
         _ membership: inout Membership, at now: Instant

@@ -90,7 +90,7 @@ package struct KeyRotation: Sendable {
         .persist(membership.keyRows, for: .key(key))
     }
 
-    /// Retries a failed key write; until it succeeds, peers reject the streams' old key.
+    /// Retries a failed key write later; until then streams use the old key, which peers reject.
     package static func saveFailed(_ key: PublicKey, at now: Instant) -> [Action] {
         [.timer(.admin(.keySaveDue(key)), due: now + saveRetryInterval)]
     }

@@ -35,8 +35,8 @@ package struct Lifecycle: Sendable {
         case voteTransfer(RequestID)
     }
 
-    /// How long a leaving node waits for peers to copy its tasks, and for the lock to list the
-    /// tasks that wait for it; counted once it has no claims.
+    /// A leaving node's timeout, from the end of its last claim, for peers to copy its tasks and
+    /// for the lock to list its waiting claims.
     static let handoverWait = BlobTiming.handoverWait
 
     private let name: String
@@ -63,7 +63,7 @@ package struct Lifecycle: Sendable {
         at now: Instant
     ) {
         name = configuration.name
-        // Allow `replaceAfter` * 2 for an unresponsive successor to time out, then try another.
+        // An unresponsive new voter times out after `replaceAfter` * 2; leave time to try another.
         voteTransferWait = max(configuration.lock.replaceAfter * 3, Lifecycle.handoverWait)
         started = now
         drain = Drain(configuration, restored: restored)
@@ -105,7 +105,7 @@ package struct Lifecycle: Sendable {
         return [.lock(.yieldLeadership), .reply(request, .accepted)]
     }
 
-    /// The machine is shutting down: stops all tasks as a drain does, and records no drain.
+    /// Stops all tasks for a machine shutdown, as a drain would, but saves no drain state.
     package mutating func powerOff(for request: RequestID) -> [Action] {
         isPoweringOff = true
         let stops: [Action] = phase == .active ? [.endAllContainers(because: .drained)] : []
@@ -125,9 +125,8 @@ package struct Lifecycle: Sendable {
 
     /// Notes the loss of the lock session; a leaving node may need a new one.
     ///
-    /// An ended session can't release claims, so tasks not bound to the lease would wait for ever.
-    /// Only the lock knows those claims, as a grant may have been lost in transit. A new session
-    /// releases them all.
+    /// An ended session can't release its waiting claims, so their tasks would wait for ever. A new
+    /// session releases them all, even those whose grants never reached this node.
     package mutating func sessionLost(_ table: TaskTable) {
         if isHandingOver { needsFinalSession = table.hasTaskThatWaits }
     }

@@ -8,7 +8,7 @@ package struct QuorumLoss: CustomStringConvertible {
     private let unreachable: [String]
     /// How many voters there are; 0 when this node does not know.
     private let total: Int
-    /// The names of the reachable nodes whose votes are lost, if they are part of the cause.
+    /// The names of the reachable nodes that can no longer vote, if that adds to the quorum loss.
     private var voteless: [String] = []
 
     /// Detects a quorum loss; `nil` while a majority is reachable, or no voter is known.
@@ -49,7 +49,7 @@ package struct QuorumLoss: CustomStringConvertible {
         voteless = lost.map(\.name).sorted()
     }
 
-    /// The wait and its causes, in one clause.
+    /// The text "waiting for lock quorum", followed by the causes in parentheses.
     package var description: String {
         var causes: [String] = []
         if total == 0 {

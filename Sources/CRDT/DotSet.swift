@@ -2,7 +2,7 @@
 public struct Dot: Hashable, Comparable, Sendable {
     /// The replica's process instance, drawn at random at startup.
     public var origin: UInt64
-    /// Counts from 1.
+    /// The change's number at its origin, counted from 1.
     public var sequence: UInt64
 
     /// Makes a dot.
@@ -12,9 +12,9 @@ public struct Dot: Hashable, Comparable, Sendable {
         self.sequence = sequence
     }
 
-    /// Before every other dot.
+    /// The dot that sorts before all others.
     package static let first = Dot(origin: 0, sequence: 0)
-    /// After every other dot.
+    /// The dot that sorts after all others.
     package static let last = Dot(origin: .max, sequence: .max)
 
     /// The next dot in sort order; `last` is its own successor.
@@ -120,7 +120,7 @@ package struct DotSet: Lattice, Sendable {
         return hasGrown
     }
 
-    /// What is in this set and not in the other, at most `limit` intervals of it, sorted.
+    /// The first `limit` intervals of dots that are in this set but not in `other`, sorted.
     package func subtracting(
         _ other: DotSet, limit: Int = .max
     ) -> [(origin: UInt64, interval: ClosedRange<UInt64>)] {

@@ -45,6 +45,6 @@ public enum Fingerprint {
 
 /// A value that two replicas can compare by a short number.
 public protocol Fingerprinted {
-    /// Equal for equal values, and hardly ever for others.
+    /// A hash that is equal for equal values, and almost never for different ones.
     var fingerprint: UInt64 { get }
 }

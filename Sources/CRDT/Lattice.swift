@@ -36,7 +36,7 @@ public protocol KeyedLattice: Lattice {
     var key: Key { get }
 }
 
-/// A map that keeps the largest `capacity` keys only, each key's value joined; sorted by key.
+/// A sorted map that joins values with equal keys, and keeps only the `capacity` largest keys.
 ///
 /// Dropping the smallest keys commutes with joining, since a dropped key could not come back.
 public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {

@@ -1,17 +1,17 @@
-/// Finding keys without a search.
+/// Finds keys by their cached positions, to avoid binary searches.
 extension RangedMap {
     /// A cache of the positions where keys were last found; each guess is checked before use.
     ///
     /// Colliding keys evict each other and fall back to a search, so hostile keys cost no more than
     /// having no cache. Takes at most twelve bytes per key, at the map's peak size.
     public struct Guesses: Sendable {
-        /// Packed chunk and offset, indexed by the key's hash.
+        /// Cached key positions, each a chunk index and offset in one word; indexed by key hash.
         @usableFromInline var places: [UInt32] = []
 
-        /// Makes a table without guesses.
+        /// Makes an empty position cache.
         public init() {}
 
-        /// How many bits the offset takes.
+        /// The number of bits in a cached position that hold the offset within the chunk.
         @inlinable static var offsetBits: UInt32 { 8 }
 
         /// Grows the cache for `keyCount` keys if needed, which discards all guesses.

@@ -4,7 +4,7 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case arrayComplete
     /// An array has run to its end, and some members have failed or were lost.
     case arrayFailed
-    /// An array was stopped by its limit of failures.
+    /// An array was stopped because too many of its members failed.
     case arrayStoppedByFailures
     /// An array was canceled.
     case arrayCanceled
@@ -26,13 +26,13 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case chunkLost
     /// A chunk was closed because its array was stopped.
     case chunkStopped
-    /// As many chunks of an array ran as its limit allows.
+    /// An array ran as many chunks at once as its `parallelMax` allows.
     case parallelLimitReached
     /// The log of a chunk was read through a node that had collected its row.
     case collectedChunkRead
     /// A task or chunk has started after the success of a parent.
     case startedAfterSuccess
-    /// A task or chunk has started after any end of a parent.
+    /// A task or chunk has started whose dependency accepts any outcome of its parent.
     case startedAfterAny
     /// A task or chunk has started after the failure of a parent.
     case startedAfterFailure
@@ -44,9 +44,9 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case taskOutputsImported
     /// A container was given the outputs of several chunks of an array.
     case arrayOutputsImported
-    /// A container was given the outputs of a retry and of the arrays that it retries.
+    /// A container was given the outputs of a retry array and of the original arrays.
     case retryOutputsImported
-    /// A dependent was canceled because a parent's end did not meet its condition.
+    /// A task was canceled because a parent's outcome did not meet the dependency's condition.
     case dependentCanceled
     /// A dependent has failed because a parent was collected.
     case dependentOrphaned

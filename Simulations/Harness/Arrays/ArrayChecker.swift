@@ -12,7 +12,7 @@ struct ArrayChecker {
     var withUnknownParent: Set<RequestID> = []
     /// For each bulk cancel, the matching tasks that were open on its node when it arrived.
     var bulkTargets: [RequestID: [TaskID]] = [:]
-    /// Chunks that were closed while a node might still keep an attempt's work folder.
+    /// Chunks whose rows may stay, because a node might still have an attempt's kept folder.
     var withFolderRows: Set<TaskID> = []
     private(set) var ledgers: [TaskID: ArrayLedger] = [:]
     private var names: [TaskID: PartNames] = [:]
@@ -63,13 +63,13 @@ struct ArrayChecker {
 
     // MARK: Queries
 
-    /// The committed close of a task, chunk or array.
+    /// The outcome with which the lock closed a task, chunk or array, if it has.
     func close(of task: TaskID) -> TaskOutcome? { closes[task] }
 
     /// Whether `test` holds for every task that the lock has closed.
     func allClosed(satisfy test: (TaskID) -> Bool) -> Bool { closes.keys.allSatisfy(test) }
 
-    /// The chunk that a task is known to be.
+    /// The array and chunk number of a task; `nil` unless it is known to be a chunk.
     func chunk(of task: TaskID) -> ChunkID? { chunks[task] }
 
     /// The IDs and submission dots of an array's parts.

@@ -7,9 +7,9 @@ package struct ArrayLedger: Sendable {
     package let spec: ArraySpec
     /// The committed close of each chunk that has one.
     package private(set) var closes: [Int: TaskOutcome] = [:]
-    /// How many members are complete, have failed and were lost.
+    /// How many array members ended in each state: complete, failed or lost.
     package private(set) var endedCounts: [TaskState: Int] = [:]
-    /// The chunks that have a close other than "stopped".
+    /// The numbers of the chunks that were closed as complete, failed or lost.
     private var finished: [Int] = []
 
     /// Makes the ledger of an array without closes.
@@ -27,11 +27,10 @@ package struct ArrayLedger: Sendable {
 
     // MARK: Queries
 
-    /// A copy of the ledger without the member cancels that came too late to affect the array's
-    /// close.
+    /// A copy of the ledger without the array members canceled too late to count in the array's
+    /// outcome.
     ///
-    /// The copy keeps all other closes, so the checks still notice if the array's close ignores
-    /// one.
+    /// All other chunks stay, so the checks still notice if the array's outcome ignores one.
     package func settled(by cancels: FinalCancels?) -> ArrayLedger {
         guard let cancels else { return self }
         var ledger = ArrayLedger(spec)
@@ -59,7 +58,7 @@ package struct ArrayLedger: Sendable {
     /// Whether every chunk has run to its end.
     package var isFinished: Bool { finished.count == spec.chunkCount }
 
-    /// How many members have failed or were lost.
+    /// How many array members have failed or were lost.
     package var failureCount: Int { (endedCounts[.failed] ?? 0) + (endedCounts[.lost] ?? 0) }
 
     /// The total size of the failed chunks, including their members that succeeded.
@@ -77,7 +76,7 @@ package struct ArrayLedger: Sendable {
         return counts.filter { $0.value > 0 }
     }
 
-    /// The members that have failed or were lost.
+    /// The indices of the array members that have failed or were lost.
     package var failedIndices: MemberIndices {
         MemberIndices(
             rising: finishedChunks.filter { closes[$0]?.kind != .complete }.flatMap { number in
@@ -86,7 +85,7 @@ package struct ArrayLedger: Sendable {
             })
     }
 
-    /// The closes of the chunks whose files count as outputs, in order.
+    /// The outcomes of the chunks with a successful member, whose files count as outputs; in order.
     var closesWithCompleteMembers: [TaskOutcome] {
         finishedChunks.filter { states(ofChunk: $0).contains(.complete) }.compactMap { closes[$0] }
     }

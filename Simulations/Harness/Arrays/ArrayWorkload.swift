@@ -9,7 +9,7 @@ struct ArrayWorkload {
         case ordinary
         /// More chunks than one page of results holds.
         case large
-        /// A million members, which only a cancel ends.
+        /// An array of a million members, which ends only if it is canceled.
         case huge
     }
 
@@ -18,14 +18,14 @@ struct ArrayWorkload {
     private(set) var share = 0.0
     /// The sizes of the run's large and huge arrays.
     private(set) var rareSizes: [Size] = []
-    /// Whether some nodes start with a version that has files, but no arrays.
+    /// Whether some nodes start with an old version that supports task files, but not arrays.
     private(set) var isRollingUpgrade = false
 
     /// The size of a huge array.
     static let hugeCount = 1_000_000
     /// The labels by which tasks are canceled in bulk.
     static let labels = ["batch=a", "batch=b"]
-    /// The most chunks of an ordinary array that run in sequence, so that it ends soon.
+    /// The most successive batches of chunks that an ordinary array needs, so that it ends soon.
     private static let roundsMax = 8
     /// About how many chunks the cluster has room for at once.
     private static let chunkRoom = 16
@@ -139,7 +139,7 @@ extension Job {
     /// Whether the job is an array too large to finish within a run.
     var isHuge: Bool { spec.array?.indices.count == ArrayWorkload.hugeCount }
 
-    /// Whether the job's program fails in every attempt, for at least one member.
+    /// Whether the task's program, or that of one array member, fails in every attempt.
     fileprivate var isBoundToFail: Bool {
         let behaviour = Behaviour(of: spec)
         return behaviour.exit.code != 0 || behaviour.startFailure != nil

@@ -8,7 +8,7 @@ import ProtocolInspection
 extension World {
     /// How long the rows and lock entries of ended chunks may stay once the cluster has settled.
     private static let partLifetime: Duration = .seconds(30)
-    /// How many chunks are compared when an array changes; all are compared in the end.
+    /// How many chunks are checked on each change to an array; the final audit checks all.
     private static let comparedChunkCount = 8
 
     /// Checks what a node shows of an array that has changed.
@@ -21,7 +21,7 @@ extension World {
         if let problem { checker.fail("\(machine.name) \(problem) for array \(job.id)", at: now) }
     }
 
-    /// Compares every chunk on every node, and waits until the parts of ended arrays are gone.
+    /// Waits until ended arrays are cleaned up, then checks every chunk's status on every node.
     func auditArrays() {
         let ended = clients.jobs.filter {
             $0.spec.array != nil && checker.outcome(of: $0.id) != nil
@@ -44,9 +44,10 @@ extension World {
 
     // MARK: Views
 
-    /// Checks that a node's member counts add up, and do not exceed those in the lock's closes.
+    /// Checks that a node's counts of array members add up, and do not exceed the lock's.
     ///
-    /// Until a failed chunk's result has arrived, the node counts all its members as failed.
+    /// Until a failed chunk's result has arrived, the node counts all the chunk's members as
+    /// failed.
     private func progressProblem(
         _ array: TaskID, _ ledger: ArrayLedger, _ node: RunningNode
     ) -> String? {

@@ -8,7 +8,7 @@ import ProtocolInspection
 
 /// Invariants of arrays, checked at every step against containers and the lock's closes.
 extension World {
-    /// The job of a task, or of the array that it is a chunk of.
+    /// The client's `Job` for a task; for a chunk or rank, that of the task it belongs to.
     func job(owning task: TaskID) -> Job? {
         job(of: arrayChecker.chunk(of: task)?.array ?? ranks.owners[task] ?? task)
     }
@@ -61,7 +61,7 @@ extension World {
 
     /// Checks a chunk's close, including that the chunk is within the `parallelMax` window.
     ///
-    /// Otherwise stopping an array could cost one close for each of its chunks.
+    /// If chunks beyond the window were closed, stopping an array could cost one close per chunk.
     private func checkClose(_ close: CommittedClose, of chunk: ChunkID, _ job: Job) {
         guard let ledger = arrayChecker.ledgers[job.id] else { return }
         let outcome = close.outcome
@@ -122,7 +122,7 @@ extension World {
 
     // MARK: Containers
 
-    /// Checks that a chunk's container has the right command and members, and an array has none.
+    /// Checks that a container of an array belongs to a chunk, with the right command and members.
     func checkChunk(_ spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard spec.arrayRole != nil else { return }
         guard let chunk = spec.chunk, let job = job(of: chunk.array),

@@ -23,7 +23,7 @@ extension World {
         return min(spent, scenario.taskCount - (arrays.share < 1 ? scenario.taskCount / 4 : 0))
     }
 
-    /// Plans the tasks of one graph; returns about how many containers they take.
+    /// Plans the tasks of one dependency graph; returns about how many containers they need.
     private func plan(_ graph: [[Int]], firstSize: ArrayWorkload.Size?) -> Int {
         let end = now + scenario.safetyPhase.nanoseconds
         var due = now + arrays.random.duration(upTo: scenario.safetyPhase * 0.8).nanoseconds

@@ -68,7 +68,7 @@ extension World {
         outputCloses(of: parent).map(\.storedOutputs) + (ranks.outputs[parent] ?? [])
     }
 
-    /// The closes that name a parent's outputs, in order.
+    /// The committed outcomes that list a parent task's outputs, in order.
     private func outputCloses(of parent: TaskID) -> [TaskOutcome] {
         sources(of: parent).flatMap { source in
             arrayChecker.ledgers[source]?.closesWithCompleteMembers
@@ -78,7 +78,8 @@ extension World {
 
     // MARK: Ends
 
-    /// Whether the job's close blames a parent that really failed its condition or was collected.
+    /// Whether the outcome's reason cites a parent that really failed its condition or was
+    /// collected.
     func isEndedByParents(_ job: Job, _ outcome: TaskOutcome) -> Bool {
         let named = job.spec.dependencies.filter { outcome.reason.message.contains("\($0.parent)") }
         switch outcome.kind {
@@ -102,7 +103,7 @@ extension World {
         if let end = arrayChecker.close(of: dependency.parent)?.kind {
             return !World.isMet(dependency.condition, by: end)
         }
-        // The parent is still open, but cannot succeed if one of its own parents is unmet.
+        // The parent is still open, but cannot succeed if one of its own dependencies has failed.
         return dependency.condition == .success
             && job(of: dependency.parent).flatMap(unmetParent) != nil
     }
@@ -139,7 +140,7 @@ extension World {
         )
     }
 
-    /// Whether a job may stay unfinished, because a parent is gone or may stay unfinished itself.
+    /// Whether a task may stay unfinished, because its parent was collected or is itself excused.
     func isExcusedByParent(_ job: Job) -> Bool {
         guard !job.spec.dependencies.isEmpty else { return false }
         let nodes = machines.filter { !absentees.contains($0.index) }.compactMap(\.node)

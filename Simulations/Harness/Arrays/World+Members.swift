@@ -1,13 +1,13 @@
 import Cluster
 import Model
 
-/// Events that a run counts for the task options behind Slurm's commands.
+/// Counted events of the options that Slurm's commands need, such as per-member dependencies.
 package enum MemberActivity: CaseIterable, Sendable {
     /// A dependent started while its parent had started and not ended.
     case startedBesideParent
     /// An array member started after the parent array's member with the same index succeeded.
     case startedAfterMember
-    /// A member was closed because the parent array's member with its index had not succeeded.
+    /// An array member was closed because the parent array's member with its index did not succeed.
     case closedAfterMember
     /// A client canceled a single waiting array member.
     case canceledAlone
@@ -15,7 +15,7 @@ package enum MemberActivity: CaseIterable, Sendable {
     case avoidedNode
 }
 
-/// Adds `start` and `member` dependencies, node exclusions, and cancels of single members.
+/// Adds `start` and `member` dependencies, node exclusions, and cancels of single array members.
 ///
 /// Its own random generator leaves the run's other draws unchanged.
 struct MemberWorkload {
@@ -33,7 +33,7 @@ struct MemberWorkload {
 }
 
 extension World {
-    /// Changes some of a job's dependency conditions, and plans cancels of its members.
+    /// Changes some of a task's dependency conditions, and plans cancels of its array members.
     func equipMembers(of job: inout Job, at due: Int64) {
         guard members.isOn, !job.isHuge, job.spec.retried.isEmpty else { return }
         let isSingly = job.spec.array?.chunkSize == 1

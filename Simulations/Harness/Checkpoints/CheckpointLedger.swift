@@ -10,7 +10,7 @@ struct CheckpointLedger {
         let time: Int64
     }
 
-    /// One attempt with a container.
+    /// The checkpoint state of one attempt whose container was created.
     struct Attempt {
         let machine: Int
         /// The daemon process instance that created the container.
@@ -20,8 +20,7 @@ struct CheckpointLedger {
         var finalAsked: Int64?
         /// Whether storing the final checkpoint failed, such as on a full disk.
         var wasFinalRefused = false
-        /// The folder that was set aside as possibly half-written, and the daemon instance told of
-        /// it.
+        /// The possibly half-written checkpoint folder, and the daemon instance that set it aside.
         var setAside: (tree: FileTree, instance: UInt64)?
         /// The checkpoint merged from all ranks' final folders.
         var finalRound: FileTree?
@@ -31,11 +30,11 @@ struct CheckpointLedger {
     var attempts: [ContainerID: Attempt] = [:]
     /// The container and folder content behind each rank's checkpoint part, by digest.
     var parts: [BlobDigest: (id: ContainerID, content: VirtualFolder.Content)] = [:]
-    /// A number for each distinct set of parts that was merged.
+    /// A round number for each distinct combination of rank folders merged into a checkpoint.
     var rounds: [[BlobDigest?]: Int] = [:]
     /// When each claim on a task with checkpoints was granted.
     var grants: [ContainerID: Int64] = [:]
-    /// When each task was first granted since its program last started.
+    /// For each task, the time of the earliest grant that no program start has followed yet.
     var waitingSince: [TaskID: Int64] = [:]
     var stored: [BlobDigest: Int64] = [:]
     private var entries: [TaskID: [Entry]] = [:]

@@ -7,7 +7,7 @@ struct CheckpointWorkload {
     private var taskShare = 0.0
     var random: SeededGenerator
     private(set) var isOn = false
-    /// A machine that gets no table updates for a while, so it sees a claim's release first.
+    /// A machine denied table updates for a while, so the lock's releases reach it before them.
     private var deaf: (machine: Int, until: Int64)?
 
     init(seed: UInt64) {
@@ -45,8 +45,7 @@ struct CheckpointWorkload {
         deaf.map { $0.machine == machine && now < $0.until } ?? false
     }
 
-    /// If the parent has checkpoints, usually makes the dependency import its files however it
-    /// ends.
+    /// Usually makes a dependency on a checkpointing parent import its files after any outcome.
     mutating func take(from parent: Job, by dependency: Dependency) -> Dependency {
         guard parent.spec.checkpoint != nil, parent.spec.array == nil, random.happens(0.7) else {
             return dependency

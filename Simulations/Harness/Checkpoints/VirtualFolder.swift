@@ -25,7 +25,7 @@ struct VirtualFolder {
     var stopped: Int64?
     var end: (time: Int64, exit: ExitStatus?)?
 
-    /// The last whole save that was made by this time.
+    /// The last save that the program had completed by `time`.
     func lastWhole(at time: Int64) -> Content {
         let count = saveCount(begunBy: min(time, end?.time ?? time) - VirtualFolder.saveTime)
         return count == 0 ? .restored(restored?.tree) : .saved(count)

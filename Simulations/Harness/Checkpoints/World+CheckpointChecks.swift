@@ -32,7 +32,7 @@ extension World {
         checker.fail("\(machine.name) created \(id) from a half-written checkpoint", at: now)
     }
 
-    /// Checks that an attempt's row names the checkpoint it starts from, with a warning if it is
+    /// Checks that an attempt's row records its starting checkpoint, and a warning if that is
     /// stale.
     func checkResumption(of id: ContainerID, on machine: Machine) {
         guard let attempt = checkpointLedger.attempts[id], let status = machine.node?.task(id.task)
@@ -72,8 +72,8 @@ extension World {
     /// Whether the node cannot know of this checkpoint, because it may come from a preempted
     /// attempt.
     ///
-    /// The lock does not count preempted attempts, so a node that lacks one's row cannot notice
-    /// that.
+    /// The lock does not count preempted attempts, so a node cannot tell that their rows are
+    /// missing.
     private func isBeyondKnowing(
         _ entry: CheckpointLedger.Entry, _ status: TaskStatus, on machine: Machine
     ) -> Bool {
@@ -124,7 +124,8 @@ extension World {
         }
     }
 
-    /// Checks that a set-aside folder stays in its task's record until later ones replace it.
+    /// Checks that a task's record lists a possibly half-written checkpoint until later ones
+    /// replace it.
     private func checkSetAside(
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ status: TaskStatus,
         on machine: Machine
@@ -191,7 +192,7 @@ extension World {
 
     // MARK: Trees
 
-    /// Why a node's table needs the tree of a task's checkpoint.
+    /// The reason, according to its table, for a node to keep a checkpoint's tree; `nil` if none.
     func need(ofCheckpoint tree: BlobDigest, of task: TaskID, on machine: Machine) -> TreeNeed? {
         let chunk = arrayChecker.chunk(of: task)
         guard let status = machine.node?.ask({ chunk.flatMap($0.chunk) ?? $0.task(task) })

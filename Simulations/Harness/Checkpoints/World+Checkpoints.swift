@@ -39,7 +39,7 @@ extension World {
         }
     }
 
-    /// Stores a folder by the rules of `CheckpointRequest.Occasion`.
+    /// Simulates storing a container's checkpoint folder, as `request.occasion` requires.
     func storeCheckpoint(_ request: CheckpointRequest, of id: ContainerID, on machine: Machine)
         -> CheckpointResult
     {
@@ -66,7 +66,7 @@ extension World {
         return tree.digest == request.previous ? .unchanged : keep(tree, on: machine)
     }
 
-    /// Stores a folder that may hold a partly written save.
+    /// Stores a checkpoint folder that may hold a partly written save.
     func setAside(_ tree: FileTree?, of id: ContainerID, on machine: Machine) -> CheckpointResult {
         count(.checkpointInterrupted)
         guard let tree else { return .notStored(CheckpointFailure(.interrupted)) }
@@ -75,7 +75,7 @@ extension World {
         return .setAside(tree, CheckpointFailure(.interrupted))
     }
 
-    /// Stores a whole folder.
+    /// Stores the tree of a consistent checkpoint, and records when it was first stored.
     func keep(_ tree: FileTree, on machine: Machine) -> CheckpointResult {
         checkpointLedger.stored[tree.digest] = checkpointLedger.stored[tree.digest] ?? now
         store(tree, on: machine)

@@ -19,12 +19,12 @@ package struct Checker: Sendable {
     private var timedOutCodes: [TaskID: Set<Int32>] = [:]
     /// The tasks with an attempt that was killed to free memory that another task reserved.
     private var displaced: Set<TaskID> = []
-    /// The attempts that were preempted, and so count towards no limit.
+    /// The attempts that were preempted, and so do not count towards `attemptsMax`.
     private var uncounted: Set<ContainerID> = []
     private var outcomes: [TaskID: TaskState] = [:]
     private var lockTables: [FencingToken: (digest: UInt64, node: String)] = [:]
     private var entries: [FencingToken: (term: UInt64, print: UInt64, node: String)] = [:]
-    /// How many attempts of each task ran to their own end.
+    /// How many attempts of each task ended without being stopped.
     package private(set) var completions: [TaskID: Int] = [:]
 
     /// Makes a checker that has seen nothing.
@@ -78,7 +78,7 @@ package struct Checker: Sendable {
         undeleted[node]?.remove(task)
     }
 
-    /// Notes the collected records still on a starting node's disk, whose deletion was lost.
+    /// Notes the collected tasks that a starting node finds on disk because a deletion was lost.
     package mutating func found(_ tasks: [TaskID], by node: String) {
         undeleted[node] = Set(tasks.filter { collected[$0]?.contains(node) == true })
     }
@@ -183,7 +183,7 @@ package struct Checker: Sendable {
         completions[id.task, default: 0] += 1
     }
 
-    /// Records an exit that a task's status may show: its program's, or a failed rank's.
+    /// Records an exit code as valid for a task's status; it is the program's or a failed rank's.
     package mutating func exited(_ task: TaskID, with exit: ExitStatus, because cause: EndCause?) {
         switch cause {
         case .displaced: displaced.insert(task)
@@ -204,10 +204,10 @@ package struct Checker: Sendable {
 
     // MARK: Ends
 
-    /// Records a close whose reason is not an attempt's result; other checks verify it.
+    /// Records a task's outcome that no attempt produced; other checks verify its cause.
     package mutating func closed(_ task: TaskID, as state: TaskState) { outcomes[task] = state }
 
-    /// Checks that a confirmed end is justified, and is the same on every node at all times.
+    /// Checks that a confirmed outcome is justified, and is the same on every node at all times.
     ///
     /// `lackedInputs` means that an attempt timed out waiting for its inputs, which is a failure.
     package mutating func saw(
@@ -258,7 +258,7 @@ package struct Checker: Sendable {
             && (code != 0 || status.spec.timeout != nil)
     }
 
-    /// The confirmed end that some node has shown.
+    /// A task's confirmed final state, once any node has shown it.
     package func outcome(of task: TaskID) -> TaskState? { outcomes[task] }
 }
 

@@ -6,7 +6,7 @@ package struct HistoryChecker: Sendable {
     package enum Verdict: Equatable, Sendable {
         /// The task's retention has passed.
         case expired
-        /// Enough other tasks have ended.
+        /// The task may be collected because the number of ended tasks exceeds the history cap.
         case cut
         /// The task may not be collected yet.
         case early
@@ -14,10 +14,10 @@ package struct HistoryChecker: Sendable {
 
     private var ends: [TaskID: Int64] = [:]
 
-    /// Makes a checker that has seen no end.
+    /// Makes a checker that has seen no task end.
     package init() {}
 
-    /// Records when a task's confirmed end was first shown.
+    /// Records when a node first showed a task's confirmed outcome.
     package mutating func ended(_ task: TaskID, at time: Int64) {
         if ends[task] == nil { ends[task] = time }
     }

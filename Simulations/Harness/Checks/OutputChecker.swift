@@ -12,7 +12,7 @@ package struct OutputChecker: Sendable {
         var asked: Int64?
         /// Whether a reply was so late that the node may have timed out.
         var wasLate = false
-        /// Whether the daemon died before a reply, and asked again after its restart.
+        /// Whether the daemon died while storing the outputs, and retried after its restart.
         var wasInterrupted = false
         /// The store's replies; a restarted daemon asks again, so there can be several.
         var answers: Set<AttemptOutputs> = []
@@ -52,7 +52,7 @@ package struct OutputChecker: Sendable {
         attempts[id, default: Attempt()].asked = time
     }
 
-    /// A daemon died while it stored an attempt's final checkpoint, which comes before the outputs.
+    /// Records that a daemon died while storing the final checkpoint, before storing the outputs.
     package mutating func interrupted(_ id: ContainerID) { attempts[id]?.wasInterrupted = true }
 
     /// Records the blob store's reply.
@@ -101,7 +101,7 @@ package struct OutputChecker: Sendable {
     /// The attempt that decided a closed task's outcome.
     package func standingAttempt(of task: TaskID) -> FencingToken? { claims[task]?.closes }
 
-    /// Whether the task was closed by a later claim than that of its attempt.
+    /// Whether a later claim closed the task with the result of an earlier claim's attempt.
     package func isClosedBySuccessor(_ task: TaskID) -> Bool {
         claims[task].map { $0.token != $0.closes } ?? false
     }
@@ -111,7 +111,7 @@ package struct OutputChecker: Sendable {
 
     /// Whether a node may show these outputs for the attempt.
     ///
-    /// It may if the attempt stored them, or if they are empty and storing never finished in time.
+    /// They must be what the attempt stored, or empty if storing did not finish in time.
     package func mayShow(_ outputs: AttemptOutputs, of id: ContainerID) -> Bool {
         let attempt = attempts[id] ?? Attempt()
         return attempt.answers.contains(outputs)

@@ -4,27 +4,28 @@ import Model
 ///
 /// It has its own random generator, so that runs without data sets are unaffected.
 struct DataWorkload {
-    /// One version that a user has sent.
+    /// One version of a data set that a user has uploaded.
     struct Put: Hashable {
         let name: String
         let tree: FileTree
     }
 
-    /// The set that tasks use; it is never removed.
+    /// The name of the data set that tasks use; it is never removed.
     static let lastingName = "base"
-    /// The set that is put and removed again.
+    /// The name of the data set that is uploaded and removed again.
     static let passingName = "scratch"
-    /// How many versions a run has.
+    /// The most data set versions that are uploaded during a run's faults.
     static let putCountMax = 8
-    /// The size of a version that takes long enough to fetch that nodes may wait for its holders.
+    /// The size of a large data set, so slow to fetch that nodes may leave tasks to those that
+    /// store it.
     static let largeSizeBytes: UInt64 = 600 << 20
     private static let taskShare = 0.2
 
     var random: SeededGenerator
     var isOn = false
-    /// The versions that were sent, in order.
+    /// The data set versions that were uploaded, in order.
     var sent: [Put] = []
-    /// The disk of the node that acknowledged each version.
+    /// The disk of the node that acknowledged each data set version.
     var acknowledged: [Put: DiskIdentity] = [:]
     /// When each machine's clock last jumped.
     var lastJumps: [Int: Int64] = [:]

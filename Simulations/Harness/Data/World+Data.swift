@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// The steps of the users of data sets, and their invariants.
+/// Simulated users who upload and remove data sets, and the invariants of data sets.
 extension World {
     /// Decides whether the run has data sets.
     func planData() {
@@ -9,7 +9,7 @@ extension World {
         if data.isOn { queue.insert(.client(.changeData), at: now) }
     }
 
-    /// Puts or removes a set; after the faults, only makes sure that the tasks' set exists.
+    /// Uploads or removes a data set; after the faults, only ensures that the one tasks use exists.
     func changeData() {
         let pause = data.random.duration(upTo: .seconds(4) * scenario.absenceScale)
         queue.insert(.client(.changeData), at: now + pause.nanoseconds)
@@ -38,11 +38,12 @@ extension World {
         data.acknowledged[put] = DiskIdentity(
             machine: machine.index, incarnation: machine.incarnation)
         guard isSafetyPhase, data.random.happens(0.7) else { return }
-        // Otherwise the client was interrupted, and repair must make the second copy.
+        // Ask for a second copy. Returning above simulates an interrupted client, which leaves that
+        // copy to repair.
         queue.insert(.client(.copyData(put.tree.digest, machine: machine.index)), at: now)
     }
 
-    /// Waits for the second copy of a version, as `data put` does.
+    /// Waits for the second copy of a data set version, as `data put` does.
     func copyData(_ tree: BlobDigest, on machine: Machine) {
         guard machine.node?.isMember == true else { return }
         ask(machine, .copyTree(tree, ack: .copies(2)), for: .copyData(tree))
@@ -55,7 +56,7 @@ extension World {
 
     // MARK: Checks
 
-    /// Checks that a container has a version that was put under its set's name.
+    /// Checks that a container's data set is an uploaded version, and is stored on its node.
     func checkData(of spec: TaskSpec, _ id: ContainerID, _ job: Job, on machine: Machine) {
         guard let wanted = job.spec.data.first else { return }
         count(.dataUsed)
@@ -65,7 +66,7 @@ extension World {
         else { return checker.fail("\(machine.name) created \(id) without its data set", at: now) }
     }
 
-    /// The strongest reason for a node to keep a version, by its own table and catalog.
+    /// The strongest reason, by its own table and catalog, for a node to keep a data set version.
     func need(ofData tree: BlobDigest, on machine: Machine) -> TreeNeed? {
         let users = clients.jobs.filter { !$0.spec.data.isEmpty }
             .compactMap { machine.node?.task($0.id) }
@@ -75,11 +76,12 @@ extension World {
         return users.isEmpty ? nil : .endedInputs
     }
 
-    /// Checks that a node gives up its copy of a kept version only if two others have one.
+    /// Checks that a node drops a needed data set version only if two other nodes store it.
     func checkDrop(ofData tree: BlobDigest, by machine: Machine) {
         count(.dataCopyDropped)
         let others = disks.filter { $0 !== machine }
-        // A fault may have destroyed a copy since it was promised, or a node that knows more dropped it.
+        // Excuse the node if a fault may have destroyed a peer's promised copy, or if a peer knows
+        // that the version was removed.
         let promised = now - blobTiming.copyTimeMax.nanoseconds
         guard others.count(where: { $0.blobs.has(tree) }) < 2, lastLoss < promised,
             !results.damaged.contains(tree), machine !== duplicateNode,
@@ -98,7 +100,7 @@ extension World {
             .map { "the data sets of \(present[0].name) and \($0.name) differ" }
     }
 
-    /// Describes an acknowledged version that the cluster has forgotten, or a kept one with one copy.
+    /// Describes an acknowledged data set version that is forgotten, or a needed one with one copy.
     var missingData: String? {
         guard data.isOn, let rows = machines.first?.node?.ask({ $0.dataSets.rows }) else {
             return nil
@@ -136,7 +138,9 @@ extension World {
             for: .putData(put))
     }
 
-    /// The versions that a node must keep; a replaced one expires by the node's clock, which may jump.
+    /// The data set versions that a node must keep.
+    ///
+    /// Replaced versions expire by the node's clock, so they are left out just after a clock jump.
     private func keptData(on machine: Machine) -> [DataVersion] {
         let hasReadClock =
             now - (data.lastJumps[machine.index] ?? 0) > Duration.seconds(5).nanoseconds

@@ -3,7 +3,7 @@ import Model
 
 /// Gives nodes GPUs and licences, and lets some tasks ask for them.
 struct DeviceWorkload {
-    /// A resource that is a plain count.
+    /// The name of a resource that is only counted, and has no devices.
     static let licence = "licence"
     /// The GPUs of every machine; a daemon offers some of them.
     static let installed = (0..<4).map { Device(resource: ResourceCounts.gpu, name: "gpu=\($0)") }
@@ -55,7 +55,7 @@ struct DeviceWorkload {
         return Array(Self.installed.shuffled(using: &changes).prefix(count))
     }
 
-    /// Simulates unreadable container records, for which the runner reports every device.
+    /// Simulates unreadable container records: the runner then reports all devices as in use.
     mutating func damage(_ containers: inout [AdoptedContainer]) {
         for index in containers.indices
         where !containers[index].devices.isEmpty && random.happens(0.1) {

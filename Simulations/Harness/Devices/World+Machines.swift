@@ -14,7 +14,8 @@ struct MachineWorkload {
         var unmountedClaims: Set<ContainerID> = []
         /// For each claim, the GPUs that have been busy ever since its grant.
         var busySinceGrant: [ContainerID: Set<Device>] = [:]
-        /// When the daemon created each member of the `sweep` array.
+        /// When the daemon created each container of the `sweep` array, which fails on a bad
+        /// machine.
         var members: [ContainerID: Int64] = [:]
         /// Whether the daemon should have been backing off from the `sweep` array at its last claim
         /// request.
@@ -102,7 +103,7 @@ extension World {
         tell(machine, .faultsChanged(isUnmounted ? faults : []))
     }
 
-    /// Rewrites the command so that a `sweep` member fails on the bad machine or GPU.
+    /// Rewrites a `create` so that members of the `sweep` array fail on the first machine or GPU.
     func spoiling(_ command: ContainerCommand, _ id: ContainerID, on machine: Machine)
         -> ContainerCommand
     {

@@ -5,7 +5,7 @@ import Model
 /// A simulated operator who drains and resumes nodes through any member during faults.
 struct DrainWorkload {
     var random: SeededGenerator
-    /// Whether the operator's deadlines also stop tasks that may not run again.
+    /// Whether drain deadlines also stop tasks that are not allowed to run again.
     var isForced = false
     /// The containers that a drain has stopped.
     var moved: Set<ContainerID> = []

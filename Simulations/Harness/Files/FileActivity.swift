@@ -2,7 +2,7 @@
 package enum FileActivity: String, Sendable, CaseIterable {
     /// A task was acknowledged, and the number of disks with its inputs was checked.
     case inputsAcknowledged
-    /// A task with files was refused because its node knew an older member.
+    /// A task with files was refused because some node's version was too old.
     case refusedForOlderMember
     /// A task failed because no reachable node had its inputs.
     case inputsLost
@@ -12,23 +12,23 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case imageFetched
     /// A fetch ended without its tree or image.
     case fetchFailed
-    /// A confirmed outcome named the trees of its attempt.
+    /// A task's confirmed outcome listed the trees that its attempt had stored.
     case outputsConfirmed
-    /// An outcome with trees was closed by a later claim than its attempt's.
+    /// A later claim closed a task with the output trees of an earlier claim's attempt.
     case outputsClosedBySuccessor
-    /// A node named other nodes that store a tree.
+    /// A node told a client which other nodes store a tree.
     case treeLocated
     /// A snapshot of a running task reached its client.
     case snapshotTaken
     /// A log was read from its stored tree.
     case storedLogRead
-    /// A tree that no task named was dropped.
+    /// A tree that no task referred to was dropped.
     case treeDropped
     /// A tree of an ended task was dropped to stay within the budget.
     case treeEvicted
     /// A client marked a result as fetched or discarded.
     case resultReleased
-    /// A node dropped an unfetched result that another node had.
+    /// A node dropped its copy of an unfetched result that another node also stored.
     case spareCopyDropped
     /// The last copy of an unfetched result was removed for lack of space.
     case resultRemoved
@@ -42,7 +42,8 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case softwareRun
     /// A node was told that it lacks a system file.
     case systemFileMissed
-    /// A task's first claim went to a node without its data, and that node's wait was checked.
+    /// A node without a task's data got its first claim, and was checked to have waited long
+    /// enough.
     case dataAwaited
     /// A node acknowledged a version of a data set.
     case dataPut
@@ -50,11 +51,11 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case dataUsed
     /// A node dropped its copy of a data set to make room.
     case dataCopyDropped
-    /// A version of a data set had lost to another that was put during a partition.
+    /// A data set version was superseded by another that was uploaded during a partition.
     case dataDisplaced
     /// A periodic checkpoint was recorded, and its copies were counted.
     case checkpointRecorded
-    /// A node reported an attempt's end with the last save of its program.
+    /// An ended attempt's final checkpoint held its program's last save.
     case finalCheckpointKept
     /// A killed program's folder was not accepted as a checkpoint.
     case checkpointInterrupted
@@ -64,7 +65,7 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case finalRoundMerged
     /// A rank's folder changed during a checkpoint round.
     case roundRepeated
-    /// A daemon asked for a checkpoint of an earlier daemon's container.
+    /// A restarted daemon asked for a checkpoint of an adopted container.
     case checkpointAfterRestart
     /// An attempt started from a checkpoint.
     case checkpointResumed

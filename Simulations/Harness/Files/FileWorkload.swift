@@ -9,7 +9,7 @@ struct FileWorkload {
     var library: TreeLibrary
     /// How much space each node's trees may take.
     private(set) var budgetBytes = FileWorkload.ampleBytes
-    /// Whether some nodes start with a version that has no files.
+    /// Whether some nodes start with an old version that does not support task files.
     private(set) var isRollingUpgrade = false
     /// Whether the run goes on until the trees that nobody needs are gone, which takes a minute.
     private(set) var awaitsCleanup = false

@@ -15,17 +15,17 @@ struct ResultWorkload {
     /// The dropped result trees that their tasks show as removed, and whether the disk was full
     /// then.
     var told: [BlobDigest: Bool] = [:]
-    /// The results in `told` whose last copy was dropped.
+    /// The result trees that are shown as removed and whose last copy was dropped.
     var gone: [BlobDigest] = []
 
-    /// How many times longer than others a task with an unfetched result is kept.
+    /// The factor by which an unfetched result lengthens its task's retention.
     static let retentionFactor = 2
-    /// The most that other programs take of a disk.
+    /// The most disk space that other programs use.
     static let foreignBytesMax = 2 * TreeLibrary.sizeBytesMax
 
     init(seed: UInt64) { random = SeededGenerator(seed: Digest.mix(Digest.start &+ 66, seed)) }
 
-    /// Draws the disk capacity that nodes are told.
+    /// Draws the disk capacity that is reported to nodes.
     ///
     /// It is not enforced: pinned trees may exceed it, and writes fail only during a full-disk
     /// fault.

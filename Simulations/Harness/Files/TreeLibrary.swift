@@ -9,7 +9,7 @@ enum TreeSource: Hashable {
     case software(family: Int, version: Int)
     /// A version of a data set.
     case data(Int)
-    /// The files that one attempt has left.
+    /// The output files of one attempt.
     case outputs(ContainerID)
     /// The list of an attempt's deleted and unchanged inputs.
     case marks(ContainerID)
@@ -41,7 +41,7 @@ struct TreeLibrary {
         self.seed = seed
     }
 
-    /// The tree of a source; the same one each time.
+    /// The tree of a `TreeSource`, drawn on first use and the same on later calls.
     mutating func tree(of source: TreeSource, sizeBytes: UInt64? = nil) -> FileTree {
         var random = SeededGenerator(seed: words(of: source).reduce(seed, Digest.mix))
         var drawn: BlobDigest?
@@ -68,7 +68,7 @@ struct TreeLibrary {
     /// Where the tree with this digest comes from.
     func source(of digest: BlobDigest) -> TreeSource? { trees[digest]?.source }
 
-    /// The family of an installed folder; `nil` for any other tree.
+    /// The number shared by all versions of an installed folder; `nil` for any other tree.
     func family(of digest: BlobDigest) -> Int? {
         if case .software(let family, _)? = source(of: digest) { family } else { nil }
     }

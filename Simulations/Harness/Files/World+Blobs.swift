@@ -71,7 +71,7 @@ extension World {
         reportUsage(of: machine)
     }
 
-    /// Whether the store takes an upload or a fetch; outputs are refused only by a full disk.
+    /// Whether the blob store accepts an uploaded or fetched tree; outputs ignore this limit.
     func hasRoom(for tree: FileTree, on machine: Machine) -> Bool {
         if machine.blobs.has(tree.digest) { return true }
         // As in the daemon, the store may exceed its budget while the core makes room.
@@ -158,7 +158,8 @@ extension World {
         // Produce no output files in a scheduling study, which measures only the bytes of inputs.
         if hasFiles, !isStudy {
             let tree = files.library.tree(of: .outputs(id))
-            // Let the digest decide how storing turns out, so that a repeat gives the same outcome.
+            // Derive success or failure from the digest, so that storing again gives the same
+            // result.
             switch tree.digest.bytes[0] % 16 {
             case 0: outputs.failure = "a file is too large"
             case 1, 2: break

@@ -174,8 +174,8 @@ extension World {
 
     /// An ended task's input tree that the node should have evicted before any outputs, if any.
     ///
-    /// A node does not evict a tree that it has just promised to a peer, and faults can cause such
-    /// promises at any time. So the eviction order is checked only in runs without faults.
+    /// Always `nil` in runs with faults: there a node may at any time promise a peer to keep a
+    /// tree, and then cannot evict it.
     private func spareInputs(on machine: Machine, except dropped: [BlobDigest]) -> BlobDigest? {
         guard faults.kinds.isEmpty else { return nil }
         let latest = now - 2 * blobTiming.evictionGrace.nanoseconds

@@ -4,21 +4,21 @@ import Model
 
 /// A simulated client's request about a task's files; an `Int` is the job's number.
 enum FileRequest: Equatable {
-    /// Copies of the inputs, before the task is submitted.
+    /// A request to replicate a task's inputs before the task is submitted.
     case copyInputs(Int)
-    /// The nodes that store a tree.
+    /// A query for the nodes that store a tree.
     case locate(BlobDigest)
-    /// The files of a running task.
+    /// A request for the files of a running task.
     case snapshot(Int)
-    /// The whole log of an attempt.
+    /// A request for the whole log of an attempt.
     case readLog(ContainerID)
 }
 
 /// Clients upload inputs, take snapshots, and look for outputs and logs.
 extension World {
-    /// Uploads a job's inputs and entries to the node that it is about to be submitted to.
+    /// Uploads a task's inputs and array entries to the node that it will be submitted to.
     ///
-    /// - Returns: Whether to submit at once; otherwise that follows a reply, or the next retry.
+    /// - Returns: Whether to submit now, instead of after the node's reply or at the next retry.
     func upload(for number: Int, to machine: Machine) -> Bool {
         let job = clients.jobs[number]
         guard let first = job.uploads.first, features(of: machine) >= .files else { return true }
@@ -42,7 +42,7 @@ extension World {
         return false
     }
 
-    /// Whether a node may refuse a task: it lacks an upload, or a member is too old.
+    /// Whether a node may refuse a task, for a missing upload or a peer's old version.
     func mayRefuse(_ job: Job, by machine: Machine, asked: Int64) -> Bool {
         isBeyondOlderNodes(job.spec)
             || job.uploads.contains { machine.blobs.storedSince($0.digest) ?? .max >= asked }

@@ -103,7 +103,7 @@ extension World {
         return nil
     }
 
-    /// Whether a task or array has outputs that the lock has committed, and that no client has released.
+    /// Whether a task or array has committed outputs that no client has fetched or discarded.
     func hasAwaitedOutputs(_ task: TaskID) -> Bool {
         guard let job = job(of: task), !results.released.contains(task) else { return false }
         return endedParts(of: job).contains {

@@ -7,10 +7,10 @@ struct BlobTransfer {
     let root: BlobRoot
     /// The sending machine.
     let source: Int
-    /// The sender's daemon instance; the connection ends with it.
+    /// The sender's daemon instance; the connection ends when that daemon stops.
     let sourceInstance: UInt64
     let bytesPerSecond: Int64
-    /// The bytes that the next step brings.
+    /// The number of bytes that the transfer's next step delivers.
     var stepBytes: UInt64 = 0
     var receivedBytes: UInt64 = 0
     var lastProgress: Int64

@@ -8,7 +8,7 @@ struct LimitWorkload {
     var isOn = false
     /// Until when the limits stay in force after the faults end.
     var keptUntil: Int64?
-    /// The submissions that their nodes must refuse.
+    /// The submissions that exceed a limit, and so must be refused.
     var excessive: Set<RequestID> = []
 
     /// Seeds a separate generator, so that limits do not affect the run's other draws.

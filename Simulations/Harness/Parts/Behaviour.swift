@@ -31,7 +31,7 @@ package struct Behaviour: Hashable, Sendable {
     /// Why the program fails to start, if it does.
     package var startFailure: ContainerFailure?
 
-    /// A member fails if its index is a multiple of this; 0 means that none fails.
+    /// An array member fails if its index is a multiple of this; 0 means that none fails.
     private(set) var failureInterval: UInt32 = 0
     /// The members of the task's chunk; empty for a plain task.
     private let members: MemberIndices
@@ -104,7 +104,7 @@ package struct RuntimeLatency: Sendable {
     package var start: (Duration, Duration) = (.milliseconds(2), .milliseconds(8))
     /// From SIGKILL to the end of the last process.
     package var kill: (Duration, Duration) = (.milliseconds(1), .milliseconds(20))
-    /// The share of steps that take up to `slowMax` instead.
+    /// The share of container steps that are slow, and take up to `slowMax`.
     package var slowShare = 0.0
     /// How long a slow step takes at most; longer than a lease of the
     /// profile `local`.

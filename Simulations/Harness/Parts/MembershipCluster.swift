@@ -82,7 +82,7 @@ package final class MembershipCluster {
 
     /// Starts the first `count` machines as a fully formed cluster, which the others may join.
     ///
-    /// - Throws: As `form` does.
+    /// - Throws: A `CodecError` if the caller's configuration is out of bounds.
     package func formAtOnce(_ count: Int) throws(CodecError) {
         let seats = (0..<count).map { number in
             FormedCluster.Seat(
@@ -99,9 +99,9 @@ package final class MembershipCluster {
         }
     }
 
-    /// Lets a machine join by way of the first one.
+    /// Joins a machine to the cluster, with machine 0 as its seed.
     ///
-    /// - Throws: As `form` does.
+    /// - Throws: A `CodecError` if the caller's configuration is out of bounds.
     package func join(_ number: Int) throws(CodecError) {
         guard let token = issueToken() else { return }
         try start(number, genesis: nil)

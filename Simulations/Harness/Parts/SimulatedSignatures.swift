@@ -70,7 +70,7 @@ package final class SimulatedSignatures: SignatureScheme {
         }
     }
 
-    /// Whether these are the bytes that `stretch` gives.
+    /// Whether `bytes` equal `digest` expanded to `sizeBytes` by `stretch`.
     private static func isStretched(
         _ bytes: ArraySlice<UInt8>, of digest: UInt64, to sizeBytes: Int
     ) -> Bool {

@@ -19,7 +19,7 @@ package final class TableCluster {
     /// An interval so long that anti-entropy never runs, so that only pushes spread updates.
     private static let never: Duration = .seconds(1_000_000)
 
-    /// Makes a cluster whose tables are empty, and in which all know each other.
+    /// Makes a cluster of nodes that all know each other and have empty task tables.
     package init(count: Int, seed: UInt64) {
         var random = SeededGenerator(seed: seed)
         ids = (0..<count).map { _ in

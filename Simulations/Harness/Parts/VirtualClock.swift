@@ -6,10 +6,10 @@ package struct VirtualClock: Sendable {
     package var offset: Int64
     /// How much too fast the monotonic clock runs; negative for a slow clock.
     package var driftPartsPerBillion: Int64
-    /// By how much the wall clock is ahead of the others.
+    /// How far this machine's wall clock is ahead of true time.
     package var wallSkew: Duration
 
-    /// How much faster than virtual time any monotonic clock runs at most.
+    /// The highest rate of any monotonic clock, as a multiple of virtual time.
     static let rateMax = 1.01
     /// The wall clock of a machine without skew at virtual time zero.
     private static let epochMilliseconds: Int64 = 1_800_000_000_000

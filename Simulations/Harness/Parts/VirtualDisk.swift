@@ -112,7 +112,7 @@ package struct VirtualDisk: Sendable {
     }
 }
 
-/// The rows of a space, in order of their keys.
+/// The rows of one `DurableSpace`, sorted by key.
 private struct Rows: Sendable {
     private(set) var inOrder: [DurableImage.Row] = []
 

@@ -8,7 +8,8 @@ package struct Packet: Sendable {
     package var sender: Int
     /// The sender's daemon instance.
     package var senderInstance: UInt64
-    /// The receiver's daemon instance at sending time; a connection ends with it.
+    /// The receiver's daemon instance at sending time; a restart of that daemon ends the
+    /// connection.
     package var receiverInstance: UInt64
 
     /// Makes a packet.
@@ -30,7 +31,7 @@ package struct NetworkConditions: Sendable {
     package var delayMin: Duration = .microseconds(100)
     /// The usual maximum delay; datagrams overtake each other within this range.
     package var delayMax: Duration = .microseconds(600)
-    /// The share of packets that take up to `tailMax` instead.
+    /// The share of packets that are delayed by up to `tailMax` instead of `delayMax`.
     package var tailShare = 0.0
     /// The share of datagrams that are held back up to `heldMax`, so that later ones overtake them.
     package var heldShare = 0.0

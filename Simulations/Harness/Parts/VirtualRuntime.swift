@@ -25,7 +25,7 @@ package struct VirtualRuntime: Sendable {
         package var id: ContainerID
         /// The event that occurs.
         package var event: ContainerEvent
-        /// The container's generation when this was scheduled; a stale step is ignored.
+        /// The container's version counter when the step was scheduled; a stale step is ignored.
         package var generation: UInt64
         /// The delay in nanoseconds.
         package var delay: Int64
@@ -35,7 +35,7 @@ package struct VirtualRuntime: Sendable {
     package struct Outcome: Sendable {
         /// The event to report to the daemon, if any.
         package var event: ContainerEvent?
-        /// Steps that follow.
+        /// The container steps to schedule next.
         package var next: [Step] = []
     }
 
@@ -43,21 +43,21 @@ package struct VirtualRuntime: Sendable {
     package struct Container: Sendable {
         /// The container's lifecycle phase.
         package var phase: Phase
-        /// What its program does.
+        /// What the container's program does.
         package let behaviour: Behaviour
         /// What must happen to the container when the node's lease ends.
         package let onPartition: PartitionPolicy
-        /// The named resources that its task asked for.
+        /// The named resources that the container's task asked for.
         package let counts: ResourceCounts
-        /// The devices that it was created with.
+        /// The devices that the container was created with.
         package let devices: [Device]
         /// Why the node was about to end the container, if it was; survives a daemon crash.
         package fileprivate(set) var endCause: EndCause?
-        /// Whether its program had exited when the stop came, and only other processes were left.
+        /// Whether the program exited before the stop request, leaving only other processes.
         package fileprivate(set) var hasExitedBeforeStop = false
         /// Whether the container's writable layer still exists.
         package fileprivate(set) var hasLayer = true
-        /// Since when it is frozen, in virtual time.
+        /// The virtual time at which the container was frozen; `nil` if it is not frozen.
         package fileprivate(set) var frozenSince: Int64?
         /// The `pause` or `resume` that is on its way to the guard.
         fileprivate var control: ContainerCommand?
@@ -71,7 +71,7 @@ package struct VirtualRuntime: Sendable {
     private var containers: [ContainerID: Container] = [:]
     private var lastGeneration: UInt64 = 0
     private var random: SeededGenerator
-    /// How long steps take.
+    /// How long creating, starting and killing a container take.
     package var latency = RuntimeLatency()
     /// The machine's speed; programs' run times are divided by it.
     package var speed = 1.0
@@ -235,7 +235,7 @@ package struct VirtualRuntime: Sendable {
         ending(id, .vanished("its monitor died"))
     }
 
-    /// A running program fails at once, because it has lost a peer.
+    /// The step in which a running program exits with 1, as after losing another rank.
     package func failing(of id: ContainerID) -> Step? { ending(id, .exited(ExitStatus(code: 1))) }
 
     /// Marks a running container's program as exited, while other processes keep it open.
@@ -246,7 +246,7 @@ package struct VirtualRuntime: Sendable {
         containers[id]?.hasExitedBeforeStop = true
     }
 
-    /// The kernel kills a running container at once.
+    /// The step in which the kernel kills a running container at once.
     package func killing(of id: ContainerID) -> Step? {
         ending(id, .exited(ExitStatus(code: 137)))
     }

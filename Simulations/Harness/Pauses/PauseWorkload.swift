@@ -23,7 +23,7 @@ struct PauseWorkload {
     private var withoutFreezer: Set<Int> = []
     /// The attempts that the leader has given up.
     var dropped: Set<ContainerID> = []
-    /// The attempts that a duplicate of their node has reported as lost.
+    /// The attempts reported as lost while a second machine with the same node key had them.
     var disowned: Set<ContainerID> = []
     /// When a program last started.
     var lastStart: Int64 = 0

@@ -20,7 +20,7 @@ extension World {
         checker.fail("\(id) runs on \(machine.name) after it was dropped", at: now)
     }
 
-    /// Notes the attempts that a machine reports as lost while its duplicate has their containers.
+    /// Notes the attempts that a machine reports as lost while a duplicate of its node runs them.
     ///
     /// The cluster sees that the node is back without those attempts, so it may drop them at once.
     func noteDisowned(_ task: TaskID, by machine: Machine) {

@@ -40,7 +40,8 @@ extension World {
         return true
     }
 
-    /// Freezes containers if it is time, or kills a frozen guard whose timer has expired.
+    /// Lets the pause guard freeze its containers when due; if frozen itself, it dies at its
+    /// deadline.
     func pauserDue(_ machine: Machine) {
         guard let deadline = machine.pauser.deadline, machine.pausedUntil <= now else { return }
         let local = machine.clock.local(at: now)

@@ -36,10 +36,10 @@ package struct BackfillQueue: ReferenceScheduler {
 
     /// A queue of jobs in arrival order, with one entry per waiting task.
     private struct Line {
-        /// The jobs' user.
+        /// The user whose jobs are in this queue.
         ///
-        /// Without `isByShare`, all users of one priority share a line, and this is the first of
-        /// them.
+        /// Without `isByShare`, all users of one priority share a queue, and this is the first
+        /// user.
         var user: Int
         var jobs: [Int] = []
         /// How many entries the current pass has skipped.
@@ -112,7 +112,7 @@ package struct BackfillQueue: ReferenceScheduler {
         return first?.line
     }
 
-    /// The best workers on which a task can start without delaying a reservation, if there are enough.
+    /// The best workers that can start a task without delaying a reservation; `nil` if too few can.
     private func workers(
         for job: Int, among open: [Int], _ reservations: [Int: Reservation],
         _ system: QueueingSystem
@@ -154,8 +154,8 @@ package struct BackfillQueue: ReferenceScheduler {
         offers.sort { $0 < $1 }
         let start = offers[count - 1].start == .max ? nil : offers[count - 1].start
         if let start {
-            // Of the workers that have room by `start`, reserve those that get it last, so that the
-            // others stay available.
+            // Of the workers that have room by `start`, reserve those that become free last, so
+            // that the others stay available.
             offers.removeAll { $0.start > start }
             offers.sort { ($1.start, $0.load, $0.worker) < ($0.start, $1.load, $1.worker) }
         }

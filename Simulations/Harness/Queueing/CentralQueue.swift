@@ -8,7 +8,7 @@ import Model
 package struct CentralQueue: ReferenceScheduler {
     /// Which waiting task gets free capacity.
     package enum Order: Sendable {
-        /// The oldest.
+        /// The oldest task starts first.
         case arrival
         /// The highest priority, then the user with the smallest dominant share for their weight,
         /// then the oldest. Nothing is preempted, and waiting does not raise a priority.
@@ -17,7 +17,7 @@ package struct CentralQueue: ReferenceScheduler {
         case dominantShare
     }
 
-    /// A queue of tasks with equal demand in arrival order, with one job entry per task.
+    /// The waiting tasks with equal demand, in arrival order; each entry is its task's job index.
     private struct Line {
         var demand: Resources
         /// The tasks' user; `nil` if the order ignores users.

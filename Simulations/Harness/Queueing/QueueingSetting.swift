@@ -18,7 +18,7 @@ package struct QueueingSetting: Sendable {
     package var networkDelay = 0.0
     /// A fixed job list instead of random jobs; the system runs until all have ended.
     package var plan: [PlannedJob]?
-    /// Who submits the jobs of a plan.
+    /// The users who submit the jobs in `plan`.
     package var users = [StudyUser("user")]
     /// Each worker's capacity; if empty, each has `slotsPerWorker` cores.
     package var capacities: [Resources] = []
@@ -47,19 +47,19 @@ package struct QueueingSetting: Sendable {
 
 /// A job of a fixed plan; its tasks arrive together and need equal resources.
 package struct PlannedJob: Sendable {
-    /// When it arrives, in nanoseconds.
+    /// When the job arrives, in nanoseconds.
     package var arrived: Int64
-    /// What each of its tasks asks for.
+    /// The resources that each of the job's tasks requests.
     package var demand: Resources
-    /// How long its tasks run on a worker of speed 1, in nanoseconds.
+    /// How long the job's tasks run on a worker of speed 1, in nanoseconds.
     package var services: ArraySlice<Int64>
-    /// Who submitted it: an index into the setting's users.
+    /// The job's submitter, as an index into `QueueingSetting.users`.
     package var user: Int
     /// The data set that a worker must have for its tasks, if any.
     package var data: StudyRun.DataSet?
-    /// How long its tasks may run, in nanoseconds; they end by then.
+    /// The time limit of the job's tasks, in nanoseconds; none exceeds it.
     package var timeout: Int64?
-    /// On how many workers each of its tasks runs at once; only `BackfillQueue` places more than one.
+    /// How many workers each task occupies at once; only `BackfillQueue` supports more than one.
     package var nodeCount = 1
 
     /// Makes a job; the indices of `services` are the numbers of its tasks.
@@ -75,8 +75,8 @@ package struct PlannedJob: Sendable {
 package struct JobRecord: Sendable {
     /// The job's index in arrival order, from 0.
     package var number: Int
-    /// When it arrived, in seconds.
+    /// When the job arrived, in seconds.
     package var arrived: Double
-    /// From its arrival to the end of its last task, in seconds.
+    /// The seconds from the job's arrival to the end of its last task.
     package var response: Double
 }

@@ -10,9 +10,9 @@ package final class QueueingSystem {
     package struct Message: Sendable {
         /// The scheduler's own number for this kind of message.
         package var kind: Int
-        /// The job that it is about.
+        /// The job that the message is about.
         package var job: Int
-        /// The worker that it is for, or from.
+        /// The worker that sends or receives the message.
         package var worker: Int
 
         /// Makes a message.
@@ -26,7 +26,7 @@ package final class QueueingSystem {
     /// What a scheduler may know of a task that runs.
     struct Running {
         var demand: Resources
-        /// When its timeout ends, if it has one.
+        /// When the running task times out, if it has a timeout.
         var deadline: Int64?
         fileprivate var span: Int
     }
@@ -59,7 +59,8 @@ package final class QueueingSystem {
         var free: Resources
         var taskCount = 0
         var waiting = Fifo()
-        /// The tasks of a plan, by deadline and then by age.
+        /// The worker's running tasks, by deadline and then age; tracked only with a fixed job
+        /// list.
         var running: [Running] = []
     }
 
@@ -218,7 +219,7 @@ package final class QueueingSystem {
     /// What a worker has free.
     func free(at worker: Int) -> Resources { workers[worker].free }
 
-    /// The tasks of a plan that a worker runs, by deadline and then by age.
+    /// A worker's running tasks, by deadline and then age; tracked only with a fixed job list.
     func running(at worker: Int) -> [Running] { workers[worker].running }
 
     /// The largest share of any resource of all workers that a user's tasks hold now.
@@ -249,7 +250,7 @@ package final class QueueingSystem {
     /// How many tasks or reservations wait at a worker.
     package func waiting(at worker: Int) -> Int { workers[worker].waiting.count }
 
-    /// A worker's queue length, or minus its free slots if none wait, as in Sparrow.
+    /// A worker's queue length or, if that is 0, its negated number of free slots, as in Sparrow.
     package func lineLength(of worker: Int) -> Int {
         let state = workers[worker]
         return state.waiting.isEmpty ? -Int(state.free.cpuMillis / 1_000) : state.waiting.count
@@ -274,7 +275,7 @@ package final class QueueingSystem {
         countStart(of: job)
     }
 
-    /// Starts a task of a plan on all its workers; the programs begin when the last worker is ready.
+    /// Starts a planned task on all `chosen` workers; its programs begin once all are ready.
     func start(_ job: Int, on chosen: [Int], lead: Int64, trail: Int64) {
         guard let planned = setting.plan?[jobs[job].number], chosen.count == planned.nodeCount
         else { preconditionFailure("a task needs one worker for each rank") }
@@ -327,7 +328,7 @@ package final class QueueingSystem {
     /// Reserves one task's resources on a worker without running it, until `unhold`.
     package func hold(_ worker: Int, for job: Int) { take(jobs[job].demand, from: worker) }
 
-    /// Gives held room back.
+    /// Releases the resources that `hold` reserved on a worker.
     package func unhold(_ worker: Int, for job: Int) { giveBack(jobs[job].demand, to: worker) }
 
     private func take(_ demand: Resources, from worker: Int) {
@@ -371,7 +372,7 @@ package final class QueueingSystem {
         queue.insert(.message(message), at: now + delays * delay)
     }
 
-    /// Reminds the scheduler of a job after some nanoseconds, without a packet.
+    /// Sets a timer that notifies the scheduler about a job after `time` nanoseconds.
     package func remind(of job: Int, after time: Int64) {
         retain(job)
         queue.insert(.message(Message(kind: 0, job: job)), at: now + time)

@@ -19,11 +19,11 @@ package enum SharingActivity: String, CaseIterable, Sendable {
 
 /// Fills the nodes with large and long tasks, of which many are preemptible.
 struct SharingWorkload {
-    /// A preemption by share, from one submitter to another.
+    /// A preemption of one submitter's task in favour of a submitter with a smaller share.
     struct Turn {
         let stopped: String?
         let winner: String?
-        /// The tasks that the two submitters run after the preemption.
+        /// The tasks that the preemptor's and the victim's submitters run after the preemption.
         var tasks: Set<TaskID>
     }
 
@@ -34,7 +34,7 @@ struct SharingWorkload {
     var kept: [Int: TaskID] = [:]
     /// For each granted claim, the task that its node kept room for when it asked.
     var keptAtClaim: [ContainerID: TaskID] = [:]
-    /// The last preemption by share, and the task that it was for.
+    /// The last preemption in favour of a submitter with a smaller share, and its preemptor.
     var lastTurn: (task: TaskID, turn: Turn)?
     /// Whether all tasks have one priority, so that shares and age decide.
     private var isLevel = false

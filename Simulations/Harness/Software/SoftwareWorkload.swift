@@ -10,7 +10,7 @@ struct SoftwareWorkload {
     /// The system files that software may need.
     static let files = ["/usr/bin/python3.11", "/usr/lib/libcuda.so.1"]
 
-    /// The number of software environments, which is also the number of similar versions of each.
+    /// The number of software environments; each has `versionCount` similar versions.
     private static let familyCount = 6
     private static let versionCount = 3
     private static let taskShare = 0.3
@@ -22,10 +22,10 @@ struct SoftwareWorkload {
     private var foreigner: Int?
     /// The files that each machine lacks, by machine index; installed over time.
     private var lacking: [Int: [String]] = [:]
-    /// The earliest time a daemon may get a task whose data it lacked when it first saw the task.
+    /// The earliest valid grant time for each daemon that lacked a task's data on first seeing it.
     var earliestGrants: [Sight: Int64] = [:]
 
-    /// One daemon and one task.
+    /// A key for what one daemon instance knew when it first saw a task.
     struct Sight: Hashable {
         let task: TaskID
         let machine: Int

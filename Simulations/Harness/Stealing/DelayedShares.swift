@@ -11,9 +11,9 @@ struct DelayedShares {
         var isClaim: Bool
         var demand: Resources
         var key: QueueKey
-        /// When it happened, in nanoseconds.
+        /// When the task was claimed or ended, in nanoseconds.
         var time: Int64
-        /// The ring position of the node where it happened.
+        /// The ring position of the node that claimed or ended the task.
         var origin: Int
         /// When the origin node pushed the change.
         var told: Int64
@@ -22,7 +22,7 @@ struct DelayedShares {
     }
 
     private var settled: ClusterShares
-    /// The changes that are not in `settled`, oldest first.
+    /// The claims and task ends that may not have reached every node yet, oldest first.
     private var recent: [Change] = []
     private let delays: NewsDelays
 

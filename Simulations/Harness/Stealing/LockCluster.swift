@@ -184,7 +184,7 @@ struct LockCluster {
         seats[node].wishes.append(wish)
     }
 
-    /// Reports collected tasks to the nodes that have the lock's log, which inform the other nodes.
+    /// Reports collected tasks to the lock's voters and learners, which inform the other nodes.
     mutating func collected(_ births: [BirthDot], at time: Int64) {
         for node in members.indices where seats[node].use({ $0.appliedIndex > 0 }) {
             ask(.collected(births), by: node, at: time)

@@ -14,7 +14,7 @@ struct LockDisk {
     private var begins: Int64 = 0
     private var isIdle = true
 
-    /// How long a sync takes; `Machine.syncMin` and `syncMax`.
+    /// The range of disk sync times, equal to the full simulation's defaults in `Machine`.
     private static let sync = (least: Duration.microseconds(80), most: Duration.microseconds(500))
 
     /// Submits a write; `changes` is the node's rate of table writes per second.

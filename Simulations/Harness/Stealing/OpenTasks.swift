@@ -5,7 +5,8 @@ import Model
 struct OpenTasks {
     /// The queue that the tasks join on each node.
     let key: QueueKey
-    /// The least that any of the user's tasks asks for; `nil` if the user has none.
+    /// The fewest cores and least memory that any of the user's tasks requests; `nil` without
+    /// tasks.
     private(set) var leastDemand: Resources?
     /// The task numbers in submission order; claimed ones are removed lazily.
     private(set) var numbers: [Int32] = []
@@ -48,7 +49,7 @@ struct OpenTasks {
 }
 
 extension Resources {
-    /// The smaller amount of cores and of memory.
+    /// The component-wise minimum of two amounts of cores and memory.
     func least(_ other: Resources) -> Resources {
         Resources(
             cpuMillis: min(cpuMillis, other.cpuMillis),

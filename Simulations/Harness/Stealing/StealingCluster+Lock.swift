@@ -124,7 +124,7 @@ extension StealingCluster {
         let told = push(from: node, &draws)
         let pattern = draws.index(below: delays.patternCount)
         changeShares(for: run.tasks[number], isClaim: false, on: node, told: told, pattern)
-        // `reservedAfter` counts the machine's usage reports, and this model has none.
+        // Pass 0 for `reservedAfter`, a count of usage reports, since this model sends none.
         nodes[node].stealer.release(run.tasks[number].demand, reservedAfter: 0)
         steal(node)
         // Request the close only after the next claim, as on a real node, which first has to store

@@ -65,8 +65,9 @@ extension StealingCluster {
 
     /// The overdue tasks that are blocked on a node for lack of room, at most one per user.
     ///
-    /// A user's oldest task counts if none of that user's tasks fits in the node's free room. While
-    /// a node has such a task, it claims other tasks after only its rank delay.
+    /// A user's oldest task counts if none of that user's tasks fits in the node's free room. A
+    /// node with a blocked task claims other tasks early, waiting only as long as its steal rank
+    /// requires.
     private mutating func blocked(on node: Int) -> [Int] {
         guard mayGoEarly, let overdueAfter else { return [] }
         var blocked: [Int] = []
@@ -179,8 +180,7 @@ extension StealingCluster {
         return offered
     }
 
-    /// Whether there are several users, so that one's blocked task can shorten the wait for
-    /// another's.
+    /// Whether there are several users, so that a blocked task can make nodes claim others early.
     private var mayGoEarly: Bool { open.count > 1 }
 
     /// A user's oldest open tasks that a node knows of, in the order it learned of them.

@@ -19,15 +19,16 @@ struct StealingCluster {
         case turn(Int32)
         /// A node checks whether to request a task.
         case look(Int32, node: Int32)
-        /// Eager mode: a node's timer for its next pass fires.
+        /// A node's timer for its next steal pass fires; only with `isEager`.
         case wake(Int32)
         /// A task's program ends.
         case end(Int32)
         /// Tasks that ended long ago are forgotten.
         case collection
-        /// A task reaches a node: any node in eager mode, else only those in `stalled`.
+        /// A node learns of a submission; simulated only for `stalled` nodes, unless `isEager` is
+        /// set.
         case heard(Int32, node: Int32)
-        /// Eager mode: a node learns that a task is claimed.
+        /// A node learns that a task is claimed; only with `isEager`.
         case overtaken(Int32, node: Int32)
     }
 
@@ -63,7 +64,7 @@ struct StealingCluster {
     var endedCount = 0
     /// Nodes with a task that is due but lies beyond their stealer's window of oldest tasks.
     var stalled: Set<Int32> = []
-    /// The least that any task asks for.
+    /// The fewest cores and least memory that any task requests.
     let leastDemand: Resources
     private var ids: SeededGenerator
 
@@ -263,11 +264,11 @@ struct StealingCluster {
 struct TaskNews {
     /// The upper half of the task's ID.
     var mark: UInt64
-    /// When it was submitted.
+    /// When the task was submitted.
     var submitted: Int64
     /// When the origin node pushed the submission.
     var told: Int64
-    /// The node at which it was submitted.
+    /// The node at which the task was submitted.
     var origin: Int32
     /// The rank that the ring's first node has for this task.
     var start: Int32
@@ -278,7 +279,7 @@ struct TaskNews {
     var firstDelay: Int64
     /// The rank of the next candidate to check.
     var turn: Int32 = 0
-    /// The `NewsDelays` patterns of the submission and of the claim.
+    /// The index of the sample push in `NewsDelays` whose delays the submission uses.
     var pattern: Int32
     var claimPattern: Int32 = 0
     private var holderPlusOne: Int32 = 0
@@ -303,7 +304,7 @@ struct TaskNews {
         self.pattern = pattern
     }
 
-    /// Who has the task.
+    /// The node that holds the task's claim, if any.
     var holder: Int? { holderPlusOne == 0 ? nil : Int(holderPlusOne - 1) }
 
     mutating func claim(by node: Int, at time: Int64, told: Int64, _ pattern: Int) {
@@ -331,9 +332,9 @@ struct ChangeRate {
         self.count += count
     }
 
-    /// The fraction of time in which a node must delay a push because it has just pushed.
+    /// The fraction of time in which a node must delay a table push because it has just sent one.
     ///
-    /// After each push a node waits for the interval, and then until there is a change to push.
+    /// After each push a node waits for `interval`, and then until there is a change to push.
     func pushingShare(_ interval: Int64) -> Double {
         guard perSecond > 0 else { return 0 }
         let length = Double(interval) / 1e9

@@ -1,6 +1,6 @@
-/// How one contender did in one run.
+/// The measurements of one scheduler in one run.
 package struct FairnessResult: Sendable {
-    /// The contender's name, with arguments.
+    /// The scheduler's name, with arguments.
     package var name: String
     /// The invariant that the run violated, if any.
     package var violation: Violation?
@@ -19,7 +19,7 @@ package struct FairnessResult: Sendable {
     package var users: [UserShare] = []
     /// Samples of how unevenly the machines were loaded over time, including the warm-up.
     package var imbalance: [StudySample]
-    /// Which node ran what when, the warm-up included; the first `timelineCountMax` executions.
+    /// The node and time of the first `timelineCountMax` task executions, including the warm-up.
     package var timeline: [StudyRun.Span]
     /// Virtual seconds from the first submission to the end, and the number of events.
     package var span: (seconds: Double, events: Int)
@@ -42,7 +42,7 @@ package struct FairnessResult: Sendable {
     }
 }
 
-/// What one user got, from the end of the warm-up to the last submission.
+/// One user's resource shares and waits, from the end of the warm-up to the last submission.
 package struct UserShare: Hashable, Sendable {
     /// The user.
     package var name: String
@@ -57,7 +57,7 @@ package struct UserShare: Hashable, Sendable {
     /// The mean slowdown of the user's tasks.
     package var slowdownMean: Double
 
-    /// The larger of the shares.
+    /// The larger of the user's CPU share and memory share.
     ///
     /// Source: Ghodsi et al., "Dominant Resource Fairness" (NSDI 2011).
     package var dominantShare: Double { max(cpuShare, memoryShare) }

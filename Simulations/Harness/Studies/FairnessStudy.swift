@@ -5,7 +5,7 @@ import Model
 ///
 /// Every property can also be set by name through `parameters`.
 package struct FairnessStudy: Sendable {
-    /// The seed of all random choices; all contenders see the same tasks at the same times.
+    /// The seed of all random choices; all schedulers get the same tasks at the same times.
     package var seed: UInt64 = 1
     /// The scheduler under study.
     package var policy = Contender(.proportional())
@@ -41,7 +41,7 @@ package struct FairnessStudy: Sendable {
     package var cpus: [Double] = [1]
     /// The memory sizes from which each task's request is drawn uniformly.
     package var memory = [ByteCount(64 << 20)]
-    /// How many data sets there are; each job needs one of them, unless there are none.
+    /// The number of data sets, of which each job needs one; 0 for jobs without data.
     package var dataSetCount = 0
     /// How large each data set is.
     package var dataSetSize = ByteCount(1 << 30)
@@ -53,7 +53,7 @@ package struct FairnessStudy: Sendable {
     package var tracePath = ""
     /// Which of the recorded tasks are replayed.
     package var tracePart = TracePart()
-    /// What becomes of recorded jobs that are wider than a node.
+    /// How to replay recorded jobs that need more cores than a node has.
     package var wideJobs = WideJobs.split
     /// The recorded tasks to replay instead of random ones.
     package private(set) var trace: StudyTrace?

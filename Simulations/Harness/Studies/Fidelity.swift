@@ -14,7 +14,7 @@ package enum Fidelity: String, CaseIterable, Sendable, StudyValue {
         self = value
     }
 
-    /// Its name.
+    /// The fidelity's name.
     package var text: String { rawValue }
 
     /// The note that reports show for runs that do not drive the whole core.

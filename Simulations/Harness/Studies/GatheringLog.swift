@@ -12,7 +12,7 @@ package struct GatheringLog {
     private var unfinished: Set<TaskID> = []
     /// The finished intervals in which a rank held room, ordered by their ends.
     package private(set) var holds: [StudyRun.Span] = []
-    /// How many claims of a rank 0 ended without a start.
+    /// How often rank 0 of a multi-node task gave up its claim without starting.
     package private(set) var abandonedCount = 0
 
     /// Makes an empty log.

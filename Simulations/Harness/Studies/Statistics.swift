@@ -60,7 +60,7 @@ package enum Statistics {
     package static func idealWait(servers: Int, load: Double) -> Double {
         guard servers > 0, load > 0, load < 1 else { return 0 }
         let offered = load * Double(servers)
-        // Erlang's B by its recursion, then C from B.
+        // Compute the Erlang B blocking probability by its recurrence, and derive Erlang C from it.
         var blocking = 1.0
         for server in 1...servers {
             blocking = offered * blocking / (Double(server) + offered * blocking)

@@ -11,7 +11,7 @@ package struct StudyFigure: Hashable, Sendable {
         case dots(rows: String, Measure)
         /// A cumulative distribution over tasks, in percent.
         case distribution(StudyDistribution)
-        /// How unequal the nodes are as time passes.
+        /// The imbalance of the nodes' load over time.
         case imbalance
         /// The nodes' shares of busy time, in rising order.
         case nodes
@@ -78,7 +78,8 @@ package struct StudyFigure: Hashable, Sendable {
         only.first { $0.name == dimension.name }?.values ?? dimension.values
     }
 
-    /// The combinations of the swept parameters not in `placed`; each gets a drawing.
+    /// The value combinations of swept parameters that are not axis, rows or series; one per
+    /// drawing.
     package func facets(of plan: StudyPlan) -> [[StudyPlan.Setting]] {
         plan.dimensions.filter { !placed.contains($0.name) }.reduce([[]]) { facets, dimension in
             facets.flatMap { facet in

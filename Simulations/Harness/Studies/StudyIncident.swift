@@ -18,7 +18,7 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
     package var start: Duration
     /// The fraction of machines affected, chosen at random; at least one machine.
     package var share: Double
-    /// For how long; zero for ever.
+    /// How long the fault lasts; zero means for ever.
     package var length: Duration
 
     /// `loss(at=60s, share=0.1, for=0s)`, `slow(…, speed=0.5)` or `partition(…)`.
@@ -53,7 +53,7 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
         }
     }
 
-    /// When it is over, in nanoseconds after the beginning; `nil` when it never is.
+    /// When the fault ends, in nanoseconds since submissions began; `nil` if it never does.
     var end: Int64? { length > .zero ? (start + length).nanoseconds : nil }
 }
 

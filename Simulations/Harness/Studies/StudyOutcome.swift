@@ -4,7 +4,7 @@ package struct StudyOutcome: Sendable {
     package struct Cell: Sendable {
         /// The swept values of this cell.
         package var settings: [StudyPlan.Setting]
-        /// Its runs, in order of their seeds.
+        /// The runs with this combination of values, ordered by seed.
         package var records: [StudyRecord]
 
         /// The cell's value of a swept parameter.

@@ -1,12 +1,12 @@
 /// A study parameter that can be set by name.
 package struct StudyParameter: Sendable {
-    /// What it is called in study files and on command lines.
+    /// The parameter's name in study files and on command lines.
     package let name: String
     /// The unit or syntax, for the help text.
     package let unit: String
     /// A one-line description.
     package let meaning: String
-    /// Its value in a study as text, which `set` understands.
+    /// Formats the parameter's value in a study as text that `set` can parse.
     package let text: @Sendable (FairnessStudy) -> String
     let apply: @Sendable (inout FairnessStudy, String) throws(StudyError) -> Void
 

@@ -24,7 +24,7 @@ package struct StudyPlan: Sendable {
     package struct Sweep: Hashable, Sendable {
         /// A parameter of `FairnessStudy`, or a variable used as `$name` in other values.
         package var name: String
-        /// Its values, in the order in which they are shown.
+        /// The values to run, in display order.
         package var values: [String]
 
         /// Makes a sweep.
@@ -85,7 +85,7 @@ package struct StudyPlan: Sendable {
         sweeps + [Sweep(name: StudyPlan.policyName, values: policies.map(\.name))]
     }
 
-    /// How much of the production core its runs drive; `nil` when that is varied.
+    /// How much of the production core the study's runs use; `nil` if that parameter is swept.
     package var fidelity: Fidelity? {
         guard !sweeps.contains(where: { $0.name == "fidelity" }) else { return nil }
         let value = parameters.last { $0.name == "fidelity" }?.value

@@ -4,9 +4,9 @@ package struct StudyRecord: Codable, Sendable {
     package struct Span: Hashable, Sendable {
         /// The number of the node.
         package var node: Int
-        /// When it began and ended, in seconds since the first submission.
+        /// When the task started, in seconds since the first submission.
         package var start: Double
-        /// See `start`.
+        /// When the task ended, in seconds since the first submission.
         package var end: Double
     }
 
@@ -20,7 +20,7 @@ package struct StudyRecord: Codable, Sendable {
     package var quantiles: [String: [Double]]
     /// Evenly spaced quantiles of the nodes' utilisation, in rising order.
     package var busyShares: [Double]
-    /// Seconds since the first submission.
+    /// The times at which load imbalance was sampled, in seconds since the first submission.
     package var times: [Double]
     /// The standard deviation of the nodes' load at each of `times`.
     package var deviations: [Double]
@@ -118,7 +118,7 @@ package enum StudyDistribution: String, CaseIterable, Sendable {
     /// From submission of a job to the end of its last task, in seconds.
     case response
 
-    /// All values of a run.
+    /// A run's samples of this quantity: its waits, slowdowns or response times.
     func values(of result: FairnessResult) -> [Double] {
         switch self {
         case .wait: result.waits

@@ -4,7 +4,7 @@ package struct StudyReport: Sendable {
     package let outcome: StudyOutcome
     /// The drawings, in the order of the plan's figures.
     package let figures: [Figure]
-    /// The plan's `traceNotes`.
+    /// Notes on what was replayed of each trace, and what was left out or changed.
     let notes: [String]
 
     /// A figure of the plan, drawn.
@@ -97,11 +97,11 @@ package struct StudyReport: Sendable {
         package struct Interval: Codable, Sendable {
             /// The mean over seeds.
             package var mean: Double
-            /// Where the interval begins.
+            /// The lower bound of the confidence interval.
             package var low: Double?
-            /// Where the interval ends.
+            /// The upper bound of the confidence interval.
             package var high: Double?
-            /// How many seeds it was made of.
+            /// The number of seeds behind the estimate.
             package var samples: Int
 
             fileprivate init(_ estimate: Estimate) {

@@ -20,7 +20,7 @@ extension StudyRun {
         return totals.map { $0.shares(of: capacity) }
     }
 
-    /// The shares of the users with an ended task submitted after the warm-up.
+    /// The shares and waits of each user who submitted a task after the warm-up that also ended.
     var userShares: [UserShare] {
         let held = heldShares
         var waits: [[Double]] = users.map { _ in [] }

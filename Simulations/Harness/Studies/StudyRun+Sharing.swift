@@ -6,7 +6,7 @@ extension StudyRun {
     package struct Preemption: Hashable, Sendable {
         /// The task that was stopped.
         package var victim: Int
-        /// The task that got its room.
+        /// The task for which the victim was stopped.
         package var winner: Int
         /// When the stop began.
         package var time: Int64

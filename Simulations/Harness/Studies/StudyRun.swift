@@ -10,25 +10,25 @@ package struct StudyRun: Sendable {
         package var job: Int
         /// The submitter, as an index into the study's users.
         package var user: Int
-        /// What it reserves on each of its nodes.
+        /// The resources that the task reserves on each of its nodes.
         package var demand: Resources
         /// On how many nodes the task runs at once.
         ///
         /// With several nodes, `started` and `ended` are the latest start and end among its ranks.
         package var nodeCount: Int
-        /// When it was submitted.
+        /// When the task was submitted.
         package var submitted: Int64
-        /// How long it runs on a machine of speed 1.
+        /// How long the task runs on a machine of speed 1.
         package var service: Int64
         /// The task's time limit; schedulers know nothing else about its run time.
         package var timeout: Int64?
-        /// The data set that its node must have, if any.
+        /// The data set that the task needs on its node, if any.
         package var data: DataSet?
-        /// When a claim on it was first granted, if one was.
+        /// When the task was first claimed, if it was.
         package var claimed: Int64?
-        /// When its program first started, if it did.
+        /// When the task's program first started, if it did.
         package var started: Int64?
-        /// When its program ended by itself, if it did.
+        /// When the task's program ended by itself, if it did.
         package var ended: Int64?
 
         /// Makes a task that has not been claimed or started.
@@ -49,7 +49,7 @@ package struct StudyRun: Sendable {
     package struct DataSet: Hashable, Sendable {
         /// The data set's ID.
         var number: Int
-        /// Its size.
+        /// The data set's size.
         var sizeBytes: UInt64
         /// The nodes that store the data set from the start.
         ///
@@ -65,7 +65,7 @@ package struct StudyRun: Sendable {
         package var task: Int
         /// When the program started.
         package var from: Int64
-        /// When it ended.
+        /// When the program ended.
         package var to: Int64
 
         /// Makes a span.
@@ -77,7 +77,7 @@ package struct StudyRun: Sendable {
         }
     }
 
-    /// What the run cost.
+    /// Counts of a run's claims, network traffic and events.
     package struct Costs: Hashable, Sendable {
         /// Requests to the lock for claims.
         package var claimRequests = 0

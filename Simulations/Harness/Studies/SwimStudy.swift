@@ -16,7 +16,7 @@ package struct SwimStudy: Sendable {
     package var eventCount = 5
     /// About how many probes are sent in the packet loss study.
     package var lossyProbes = 250_000
-    /// The profile's timing.
+    /// The membership protocol's timing settings.
     package var configuration = GossipConfiguration(profile: .lan)
 
     /// One part of the study.

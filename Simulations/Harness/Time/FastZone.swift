@@ -7,13 +7,13 @@ import Model
 /// runs in that time, while wall clocks keep their true rate. It also skips an hour once, and
 /// repeats minutes once.
 struct FastZone {
-    /// The name by which schedules refer to it.
+    /// The name by which schedules refer to this time zone.
     static let name = "Simulation/Fast"
     /// The zone's UTC offset before its first step, low enough to allow `stepsMax` steps forward.
     private static let firstOffsetSeconds = -12 * 3_600
     private static let stepsMax = 1_500
 
-    /// The time between two steps.
+    /// The time between two forward jumps of the zone's clocks.
     let period: Duration
     /// The zone's rules, in the form that nodes are given.
     let rules: ZoneRules
@@ -22,8 +22,8 @@ struct FastZone {
     /// When clocks are put back, and the minutes that they show again; `nil` if they never are.
     let fold: (at: WallTime, minutes: ClosedRange<Int64>)?
 
-    /// Draws a zone whose clocks step forward during `span`, and whose daylight saving changes fall
-    /// within `early`.
+    /// Draws a zone whose clocks keep jumping forward for `span`; each daylight saving change has
+    /// an even chance of falling within the first `early`.
     init(
         from start: WallTime, span: Duration, early: Duration, periodMin: Duration,
         using random: inout SeededGenerator

@@ -81,7 +81,7 @@ struct ScheduleLedger {
         return due.minute.value + Self.shift
     }
 
-    /// The latest minute that is due.
+    /// The number of the latest minute that the schedule's time zone has reached at `time`.
     func latestMinute(at time: WallTime) -> Int64 {
         guard repeated != nil, let fold = zone.fold, fold.at <= time else {
             return zone.latestMinute(at: time)
@@ -113,13 +113,13 @@ struct ScheduleLedger {
         var last = due
         last.minute.value += Int64(skip.count - 1) * interval
         guard skip.cause == .removed else { return minute(of: due)...minute(of: last) }
-        // Removing a schedule skips all its later runs. But a skip that starts in the minutes
-        // repeated after clocks go back ends with those minutes.
+        // Removing a schedule skips all its later runs. If the skip starts in the minutes that
+        // repeat when clocks go back, it covers only the rest of those minutes.
         guard due.isRepeat, let repeated else { return minute(of: due)...Int64.max }
         return minute(of: due)...(repeated.upperBound + Self.shift)
     }
 
-    /// Whether a number stands for a real minute, and is not in the gap that adding `shift` leaves.
+    /// Whether `due` numbers a real minute; the numbering has a gap where clocks are put back.
     private func exists(_ due: Int64) -> Bool {
         repeated.map { due <= $0.upperBound || due >= $0.lowerBound + Self.shift } ?? true
     }

@@ -14,7 +14,7 @@ package struct ScheduleSoak {
     ///
     /// One sample would not do, since the lock's log grows and shrinks with compaction.
     private static let samplesPerPart = 16
-    /// By how many values a component's state may always grow without failing the check.
+    /// The growth in a component's count of in-memory values that the leak check always tolerates.
     ///
     /// Some queues are compacted only now and then, and priority ageing fills its queue over days.
     private static let valuesMargin = 1_000

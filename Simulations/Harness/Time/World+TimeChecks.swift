@@ -13,7 +13,7 @@ extension World {
         timed.errorOfMost + .milliseconds(faults.has(.drift) ? 1_000 : 5) * scenario.absenceScale
     }
 
-    /// The latest minute that is due at `margin` after a virtual time.
+    /// The latest minute that a schedule's time zone has reached at virtual `time` plus `margin`.
     private func latestMinute(of schedule: ScheduleLedger, at time: Int64, plus margin: Duration)
         -> Int64
     {

@@ -24,7 +24,7 @@ package struct RumourMongering: Sendable {
         package var traffic: Double
     }
 
-    /// Makes the process.
+    /// Makes a rumour-spreading model.
     package init(siteCount: Int, patience: Int) {
         self.siteCount = siteCount
         self.patience = patience

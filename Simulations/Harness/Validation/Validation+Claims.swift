@@ -59,7 +59,7 @@ extension Validation {
         }
     }
 
-    /// The mean D of exponential waits, and the bound B of uniform waits.
+    /// The scale of nodes' waits before claiming: the mean if exponential, the maximum if uniform.
     private static let claimScale: Duration = .milliseconds(40)
 
     private static func claims(

@@ -20,7 +20,7 @@ extension Validation {
         return rows.filter { scale == .full || $0.patience <= 2 }.flatMap { row in
             var process = RumourMongering(siteCount: 1_000, patience: row.patience)
             process.hasFeedback = mutation != .hearsNothing
-            // The paper does not say how many simulations it averaged; assume a hundred.
+            // Demers et al. do not say how many simulations they averaged; assume a hundred.
             let ours = replicateAll(
                 scale == .small ? 30 : 2_000, seed: 61, runsCompared: 100
             ) { seed in

@@ -31,7 +31,7 @@ package struct ValidationReport: Sendable {
         self.parts = parts
     }
 
-    /// The rows that are not met.
+    /// The rows that do not reproduce their published figure.
     package var misses: [ValidationRow] {
         parts.flatMap(\.rows).filter { $0.verdict != .met }
     }

@@ -15,7 +15,7 @@ enum ClientStep {
     case cancelMember(ChunkID)
     /// Cancels all tasks with a label.
     case cancelLabel(String)
-    /// Waits for an array's end, and submits its members that are not complete.
+    /// Waits for an array's end, and resubmits the array members that did not succeed.
     case retryArray(Int)
     /// Reads a task's log or sends it a signal, to check that the request is answered.
     case meddle(Int)
@@ -27,7 +27,7 @@ enum ClientStep {
     case recoverLock
     /// Sets or unsets a submitter's limits.
     case changeLimits
-    /// Puts or removes a data set.
+    /// Uploads or removes a data set.
     case changeData
     /// Waits for the second copy of a data set that was put on a machine.
     case copyData(BlobDigest, machine: Int)
@@ -49,9 +49,9 @@ struct Job: Sendable {
     var spec: TaskSpec
     /// How many disks must hold the task before it is acknowledged.
     var ack: AckLevel = .copies(2)
-    /// When it was first submitted, in virtual nanoseconds.
+    /// When the task was first submitted, in virtual nanoseconds.
     var submitted: Int64?
-    /// Whether a node has acknowledged it.
+    /// Whether a node has acknowledged the task.
     var isAcknowledged = false
     /// Whether the client has requested a cancel.
     var isCancelRequested = false
@@ -60,20 +60,20 @@ struct Job: Sendable {
     /// The disk of the node that accepted the cancel; the cluster must not forget the cancel while
     /// this disk survives.
     var cancelDisk: DiskIdentity?
-    /// When a claim on it was first granted.
+    /// When the task was first claimed.
     var claimed: Int64?
-    /// When its program was first started.
+    /// When the task's program first started.
     var started: Int64?
-    /// When its program last ended by itself.
+    /// When the task's program last ended by itself.
     var ended: Int64?
     /// Whether the task need not end, because a stopped duplicate node may still hold its claim.
     var mayWaitForCopy = false
-    /// The machine that it was last submitted to.
+    /// The machine that the task was last submitted to.
     var machine: Int?
     /// In a study, the machines that store the task's inputs; it is submitted to the first that is
     /// up.
     var homes: [Int] = []
-    /// The disks that held it when it was acknowledged.
+    /// The disks that held the task when it was acknowledged.
     var disks: Set<DiskIdentity> = []
     /// The disks that held the task's record with extra fields written by a newer version.
     ///
@@ -81,10 +81,10 @@ struct Job: Sendable {
     /// during a partition, only the newer node's disk has the extra fields.
     var newerDisks: Set<DiskIdentity> = []
 
-    /// Whether its containers have a `/work`.
+    /// Whether the task's containers have a `/work`.
     var hasFiles: Bool { spec.files != nil || spec.dependencies.contains { $0.upload != nil } }
 
-    /// The trees that its client uploads: inputs, an array's entries, and software.
+    /// The trees that the task's client uploads: inputs, an array's entries, and software.
     var uploads: [FileTree] {
         [spec.files?.inputs, spec.array?.entries].compactMap { $0 }
             + (spec.software?.folders.map(\.tree) ?? [])

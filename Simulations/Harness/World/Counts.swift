@@ -20,7 +20,7 @@ package struct Counts: Sendable {
     package var grants = 0
     /// Claims that were not granted.
     package var denials = 0
-    /// Committed entries of the lock that were compared.
+    /// Committed entries of the lock's log that were compared between nodes.
     package var entries = 0
     /// Acknowledgements that were checked against the disks.
     package var acknowledgements = 0
@@ -42,9 +42,9 @@ package struct Counts: Sendable {
     package var deviceChanges = 0
     /// Programs that were started.
     package var starts = 0
-    /// Readings of other nodes' measured use that were checked.
+    /// Readings of peers' resource usage, as reported by a node, that were checked.
     package var useReadings = 0
-    /// Samples of other nodes' histories of use that were checked.
+    /// Samples in peers' resource usage histories that were checked.
     package var useSamples = 0
     /// Programs that a node has measured as idle.
     package var idleMeasurements = 0
@@ -54,7 +54,7 @@ package struct Counts: Sendable {
     package var lapses = 0
     /// Runs in which a minority stayed down while the rest had to make progress.
     package var minorities = 0
-    /// Daemons that stopped because a duplicate had their key.
+    /// Daemons that stopped because another daemon ran with the same node key.
     package var clonesStopped = 0
     /// Injected faults, by kind.
     package var incidents: [FaultKind: Int] = [:]
@@ -68,8 +68,7 @@ package struct Counts: Sendable {
     package var ranks: [RankActivity: Int] = [:]
     /// What happened to tasks that pause, by kind.
     package var pauses: [PauseActivity: Int] = [:]
-    /// The cases that occurred of finer dependencies, cancels of single members, and excluded
-    /// nodes.
+    /// The events seen of `start` and `member` dependencies, member cancels and node exclusions.
     package var members: Set<MemberActivity> = []
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]

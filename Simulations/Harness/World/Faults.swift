@@ -1,6 +1,6 @@
 package import Model
 
-/// A kind of thing that goes wrong in the safety phase.
+/// A kind of fault that is injected in a run's first phase, the safety phase.
 package enum FaultKind: String, Sendable, CaseIterable {
     /// Datagrams are lost.
     case loss
@@ -32,7 +32,7 @@ package enum FaultKind: String, Sendable, CaseIterable {
     case fulldisk
     /// Clocks run at different rates.
     case drift
-    /// Wall clocks disagree; in a run with timed work they jump, too.
+    /// Wall clocks disagree; in a run with schedules and start times they also jump.
     case skew
     /// Monitors of containers die.
     case vanish
@@ -48,7 +48,7 @@ package enum FaultKind: String, Sendable, CaseIterable {
     case rollback
     /// Daemons are stopped and started with a newer version, or with the older one again.
     case upgrade
-    /// A duplicate runs from a copy of a disk, while the original is up or down.
+    /// A second daemon runs from a copy of a node's disk, while the original is up or down.
     case clone
     /// An operator evicts a node; its machine rejoins as a new node.
     case evict
@@ -76,7 +76,7 @@ extension FaultKind {
 package struct Faults: Sendable {
     /// The enabled faults; their order affects which one a random draw selects.
     package var kinds: [FaultKind]
-    /// How the network behaves in the safety phase.
+    /// The network's loss and delay while faults are injected.
     package var conditions = NetworkConditions()
     /// The mean time between incidents.
     package var incidentInterval: Duration = .milliseconds(1_500)
@@ -86,7 +86,7 @@ package struct Faults: Sendable {
     package var wallSkewMax: Duration = .zero
     /// Whether a majority of machines may be down or frozen at once.
     package var isStorm = true
-    /// The share of container steps that take long.
+    /// The share of container creations, starts and kills that are slow.
     package var slowStepShare = 0.0
     /// Whether a minority stays down after the faults, and the rest must make progress.
     package var leavesMinority = false

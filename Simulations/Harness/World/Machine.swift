@@ -31,7 +31,7 @@ final class Machine {
     var node: RunningNode?
     /// Rises whenever the daemon starts or stops; events for other instances are dropped.
     var instance: UInt64 = 0
-    /// When its daemon last started.
+    /// When the machine's daemon last started.
     var startedAt: Int64 = 0
     /// How often the machine itself was started.
     var boots: UInt64 = 1
@@ -47,7 +47,7 @@ final class Machine {
     var guardian = VirtualGuard()
     /// When the guard's timer is checked next, or 0.
     var guardWatchedUntil: Int64 = 0
-    /// The second guard, which freezes containers that pause instead of killing them.
+    /// The guard that freezes containers with the `pause` policy when the lease ends.
     ///
     /// `pauserWatchedUntil` is when its timer is checked next.
     var pauser = VirtualGuard()
@@ -63,7 +63,7 @@ final class Machine {
     ///
     /// A node that restarts as a non-voter leaves `isLeader` stale, so checks compare instances.
     var instanceOfLeaderNews: UInt64 = 0
-    /// The daemon instance that last measured each stage of an attempt.
+    /// The daemon instance that last timed each stage of an attempt, to detect double counting.
     var stageInstances: [AttemptStage: [ContainerID: UInt64]] = [:]
     /// The lock's applied log index when the checker last looked at this machine.
     var lockIndexSeen: UInt64 = 0
@@ -75,15 +75,15 @@ final class Machine {
     var backup: (disk: VirtualDisk, blobs: VirtualBlobs)?
     /// Whether the daemon runs the next version, which writes fields unknown to this one.
     var isNewer = false
-    /// Whether its daemon has a lower feature level, and waits for its upgrade.
+    /// Whether the machine's daemon runs an older feature level, and awaits its upgrade.
     var isOlder = false
-    /// Whether this is a duplicate whose daemon has stopped for good.
+    /// Whether this machine ran from a copy of another's disk, and its daemon has stopped for good.
     var isEnded = false
     /// Whether the lock has committed the eviction of this machine's node.
     var isEvicted = false
     /// Whether the node has left the cluster, and the machine is about to rejoin as a new node.
     var hasLeft = false
-    /// When the duplicate's daemon stopped for good.
+    /// When the daemon stopped for good, if this machine ran from a copy of another's disk.
     var endedAt: Int64?
 
     init(

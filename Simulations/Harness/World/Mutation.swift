@@ -6,17 +6,17 @@ package import Raft
 
 /// A deliberate bug in any component, which a run must catch.
 package enum Mutation: Hashable, Sendable {
-    /// A rule of the lock.
+    /// A bug in the lock.
     case lock(LockMutation)
-    /// A rule of the lock's Raft log.
+    /// A bug in the lock's Raft log.
     case raft(RaftMutation)
-    /// A rule of the membership.
+    /// A bug in the membership protocol.
     case gossip(GossipMutation)
-    /// A rule of the task table.
+    /// A bug in the task table.
     case table(TableMutation)
-    /// A rule of `Node`, which connects the components.
+    /// A bug in `Node`, which connects the components.
     case node(NodeMutation)
-    /// A rule of the driver.
+    /// A bug in the driver.
     case driver(DriverMutation)
 
     /// All mutations of all components.
@@ -25,7 +25,7 @@ package enum Mutation: Hashable, Sendable {
         + GossipMutation.allCases.map(gossip) + TableMutation.allCases.map(table)
         + NodeMutation.allCases.map(node) + DriverMutation.allCases.map(driver)
 
-    /// The name on the command line; unique among all parts.
+    /// The mutation's name on the command line; unique across all components.
     package var name: String {
         switch self {
         case .lock(let mutation): mutation.rawValue
@@ -48,7 +48,7 @@ package enum Mutation: Hashable, Sendable {
         if case .driver(let mutation) = self { mutation } else { nil }
     }
 
-    /// Breaks the rule in a node.
+    /// Enables this bug in a node's configuration.
     func apply(to configuration: inout NodeConfiguration) {
         switch self {
         case .lock(let mutation): configuration.lock.mutation = mutation

@@ -6,7 +6,7 @@ package import Model
 package struct Scenario: Sendable {
     /// Which signatures packets carry.
     package enum Signatures: String, Sendable, CaseIterable {
-        /// A cheap stand-in.
+        /// A cheap, insecure stand-in for real signatures.
         case simulated
         /// Real Ed25519 signatures.
         case ed25519
@@ -16,15 +16,15 @@ package struct Scenario: Sendable {
     package var seed: UInt64
     /// How many machines there are, 1 or more.
     package var nodeCount: Int
-    /// How many tasks are submitted in the safety phase.
+    /// How many tasks are submitted while faults are injected.
     package var taskCount: Int
-    /// What may go wrong in the safety phase.
+    /// The kinds of fault that may be injected.
     package var faultKinds: [FaultKind] = Faults.standardKinds
     /// Whether each seed leaves out some kinds of fault (swarm testing).
     package var isSwarm = true
-    /// How long the safety phase lasts, in virtual time.
+    /// How long faults are injected, in virtual time.
     package var safetyPhase: Duration = .seconds(30)
-    /// How long the liveness phase may last, in virtual time.
+    /// How long the cluster may take to converge after the faults, in virtual time.
     package var livenessLimit: Duration = .seconds(240)
     /// The timeout for replies to clients under the profile `local`, in virtual time.
     ///
@@ -60,7 +60,7 @@ package struct Scenario: Sendable {
     package var isBudgetTight: Bool?
     /// Whether disks are so small that nodes must evict unfetched results; `nil` draws it.
     package var hasSmallDisks: Bool?
-    /// Whether some nodes start at the initial level and are upgraded later; `nil` draws it.
+    /// Whether some nodes start at `FeatureLevel.initial` and upgrade later; `nil` draws it.
     package var isRollingUpgrade: Bool?
     /// Whether the run goes on until unneeded trees are gone; `nil` draws it.
     package var awaitsCleanup: Bool?
@@ -96,7 +96,7 @@ package struct Scenario: Sendable {
     package var rankChance = 0.0
     /// How likely it is that many tasks pause in an outage, 0…1.
     package var pauseChance = 0.0
-    /// How likely it is that tasks depend on starts or array members, or exclude nodes, 0…1.
+    /// The chance that a run has `start` and `member` dependencies and node exclusions, 0…1.
     package var memberChance = 0.0
     /// Whether some programs leave processes behind, and some outputs list deleted inputs.
     package var hasLeftovers = false
@@ -104,7 +104,7 @@ package struct Scenario: Sendable {
     package var losesPowerWhileStoring = false
     /// Whether machines lose mounts, are loaded by other programs, and make array members fail.
     package var hasBadMachines = false
-    /// A rule that is broken on purpose.
+    /// The deliberate bug to enable, if any.
     package var mutation: Mutation?
     /// Which signatures packets carry.
     package var signatures: Signatures = .simulated

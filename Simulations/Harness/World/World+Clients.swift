@@ -13,7 +13,7 @@ extension World {
             .tell(machine.index, instance: machine.instance, .request(id, request)), at: now)
     }
 
-    /// A request reaches its node, which is about to handle it.
+    /// Records a request for later checks, just before its node handles it.
     func note(_ id: RequestID, _ request: NodeRequest, at machine: Machine) {
         switch request {
         case .submit(let spec, let task, _):

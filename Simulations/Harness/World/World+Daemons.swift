@@ -119,7 +119,7 @@ extension World {
     /// Whether some nodes start with an older version.
     var isRollingUpgrade: Bool { files.isRollingUpgrade || arrays.isRollingUpgrade }
 
-    /// Whether a task needs something that the run's older nodes lack.
+    /// Whether a task needs a feature that the nodes with the older version lack.
     func isBeyondOlderNodes(_ spec: TaskSpec) -> Bool {
         if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
             return isRollingUpgrade
@@ -148,7 +148,7 @@ extension World {
 
     // MARK: Joining
 
-    /// Asks some member for a token; the reply is handled by `join(_:with:by:)`.
+    /// Asks a member for a join token; the reply is handled by `join(_:with:by:)`.
     func join(_ machine: Machine) {
         guard let node = machine.node, !node.isMember else { return }
         queue.insert(

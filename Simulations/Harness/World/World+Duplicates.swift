@@ -7,7 +7,7 @@ package import Model
 /// The cluster must keep the daemon that has run longer, and the other must stop; an operator then
 /// cleans up its machine.
 extension World {
-    /// A machine by its index; the index after the last is the duplicate.
+    /// The machine with this index; one past the last index gives the duplicate node.
     func place(_ index: Int) -> Machine {
         guard index >= machines.count, let duplicateNode else { return machines[index] }
         return duplicateNode

@@ -37,8 +37,8 @@ extension World {
         queue.insert(.relief(.replace(machine.index)), at: now + span(.seconds(1), .seconds(20)))
     }
 
-    /// Whether a container may run beside another attempt: its node is evicted, and it is not bound
-    /// to the lease.
+    /// Whether a container may overlap another attempt: its node is evicted and its policy is
+    /// `wait`.
     func isGivenUp(_ id: ContainerID, on machine: Machine) -> Bool {
         machine.isEvicted && !machine.isBound(id)
     }

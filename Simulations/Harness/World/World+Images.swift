@@ -25,7 +25,7 @@ extension World {
         guard !namedImages.contains(number) else { return }
         queue.insert(.client(.importImage(number)), at: now + 5_000_000_000)
         let machine = machines[clients.random.index(below: machines.count)]
-        // Other nodes could not fetch the image from a machine that stays down.
+        // Skip a machine that stays down, since other nodes could not fetch the image from it.
         guard machine.node?.isMember == true, !absentees.contains(machine.index) else { return }
         let image = library.images[number]
         machine.images.add(image)

@@ -19,7 +19,7 @@ enum Relief {
     case replace(Int)
     /// An operator upgrades a daemon that is still older.
     case upgrade(Int)
-    /// Retries destroying the quorum, which must wait until all replicas are equal.
+    /// Retries destroying the lock's quorum, which waits until all task tables are equal.
     case loseQuorum(looks: Int)
 }
 
@@ -192,8 +192,8 @@ extension World {
             reboot(machine)
             restart(machine, after: span(.seconds(1), .seconds(20)))
         }
-        // Postpone the next disk loss. The cluster can replace the voter that it lost last only
-        // after all machines are back.
+        // Postpone the next disk loss: a previously lost voter can be replaced only after all
+        // machines are back.
         if lastWipe != nil { lastWipe = now + Int64(20e9 * scenario.absenceScale) }
         return true
     }

@@ -39,8 +39,8 @@ extension World {
     /// Wipes a machine's disk, and gives it a new node key.
     func lose(_ machine: Machine) {
         let old = machine.key.id
-        // A node that left needs no `forget` request, unless it ran an older version: peers that
-        // missed its leave would keep new features disabled for its sake.
+        // Plan to `forget` the node unless it left. Forget an older-version node even then, or
+        // peers that missed its leave would keep new features disabled.
         if !machine.hasLeft || machine.isOlder { lostNodes.append(old) }
         lastLoss = now
         machine.disk.wipe()
@@ -90,7 +90,7 @@ extension World {
     /// The fault-free time after a rollback, in nanoseconds.
     private static let calm = 3e9
 
-    /// A daemon is stopped, and started with the other version.
+    /// Restarts a daemon with a different version, as an upgrade or a downgrade.
     func upgrade(_ machine: Machine) -> Bool {
         guard machine.pausedUntil <= now, mayBeAbsent(machine) else { return false }
         crash(machine)

@@ -44,7 +44,8 @@ extension World {
             checkRanks(of: task, on: machine)
             if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
         case .stageEnded(let stage, let id, _):
-            // A stage measured twice would be counted twice in cluster-wide sums.
+            // Check that a daemon times each stage of an attempt once, or sums would count it
+            // twice.
             if !isStudy,
                 machine.stageInstances[stage, default: [:]].updateValue(
                     machine.instance, forKey: id)

@@ -94,8 +94,8 @@ extension World {
         if !job.disks.isEmpty, job.disks.allSatisfy({ isAway($0) }) { return true }
         if isExcusedByParent(job) { return true }
         guard !absentees.isEmpty else { return false }
-        // A task with the `wait` policy may be stuck on an absent node. So may the client of an
-        // unacknowledged task, if it retries only on one node (the last case below).
+        // Excuse a task with the `wait` policy, which may be stuck on an absent node. The last case
+        // below excuses an unacknowledged task whose client retries only on an absent node.
         if job.spec.onPartition == .wait { return true }
         if let count = job.spec.ranks?.count,
             count > RankWorkload.nodeCount(for: job.spec, among: present.count)
@@ -109,7 +109,7 @@ extension World {
             && job.machine.map { absentees.contains($0) } ?? false
     }
 
-    /// Whether a disk is lost, or in a machine that is away.
+    /// Whether a disk is lost, or in a machine that is kept down or cut off.
     func isAway(_ disk: DiskIdentity) -> Bool {
         disk.machine >= machines.count || machines[disk.machine].incarnation != disk.incarnation
             || absentees.contains(disk.machine)

@@ -7,7 +7,7 @@ struct UseRecord {
     var instance: UInt64 = 0
     /// The containers that were last reported as using all the CPU of the node.
     var saturating: [ContainerID] = []
-    /// Whether a saturating container ran when the node last requested claims.
+    /// Whether a container was using all CPU when the node last requested claims.
     var wasBusyWhenAsking = false
     /// The claims that were requested and granted while the node's CPU was saturated, each with the
     /// containers that saturated it.

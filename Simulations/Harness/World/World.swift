@@ -36,9 +36,9 @@ package final class World {
         case join(Int, instance: UInt64)
         /// The guard's deadline may be due.
         case guardDue(Int)
-        /// The deadline of the guard of pausing containers may be due.
+        /// The deadline of the guard that freezes `pause` containers may be due.
         case pauserDue(Int)
-        /// A daemon's runner asks the guard of pausing containers which ones it has frozen.
+        /// A daemon's runner asks the pause guard which containers it has frozen.
         case findFrozen(Int, instance: UInt64)
         /// A fault is injected.
         case incident
@@ -83,7 +83,7 @@ package final class World {
     var arrays: ArrayWorkload
     var timed: TimeWorkload
     var drains: DrainWorkload
-    /// The containers whose programs had exited when their stop came.
+    /// The containers whose programs had already exited when they were told to stop.
     var earlyExits: Set<ContainerID> = []
     var limits: LimitWorkload
     var software: SoftwareWorkload
@@ -328,7 +328,7 @@ package final class World {
         case .logCopy(let container, let command):
             copyLog(container, command, on: machine)
         case .measure(let id, _):
-            // The simulator does not model this measurement.
+            // Reply with `nil`: on-demand measuring of a container's usage is not simulated.
             queue.insert(
                 .tell(machine.index, instance: machine.instance, .measured(id, nil)),
                 at: now + 1_000_000)

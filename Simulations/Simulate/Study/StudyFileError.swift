@@ -2,9 +2,9 @@
 struct StudyFileError: Error, CustomStringConvertible {
     /// The file.
     var file: String
-    /// The line, from 1; `nil` when it is about the file as a whole.
+    /// The line number, from 1; `nil` if the error concerns the whole file.
     var line: Int?
-    /// Subject, cause and what is allowed.
+    /// The error text: what is wrong, why, and what is allowed.
     var message: String
 
     var description: String {

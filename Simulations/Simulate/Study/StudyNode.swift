@@ -129,7 +129,7 @@ struct StudyNode {
         return number
     }
 
-    /// The meaning of the value, which must be one of `words`.
+    /// Parses the YAML value as one of the names in `words`, and returns that name's `meaning`.
     func word<Word>(of words: [(name: String, meaning: Word)]) throws -> Word {
         let text = try text()
         guard let word = words.first(where: { $0.name == text }) else {

@@ -39,7 +39,7 @@ struct StudyRunner {
         let behaviour = StudyTrial.behaviour
         let store = try StudyStore(
             path: folder.appendingPathComponent(StudyRunner.fileName).relativePath)
-        // Cells that differ only in a swept variable that their policy ignores share one run.
+        // Parameter combinations that differ only in a variable their policy ignores share a run.
         var cells: [String: [Int]] = [:]
         var records: [(cell: Int, record: StudyRecord)] = []
         var missing: [StudyTrial] = []
@@ -84,8 +84,9 @@ struct StudyRunner {
         return StudyOutcome(plan: plan, behaviour: behaviour, records: records)
     }
 
-    /// Computes each cell's behaviour digest by running its tiny probe study; equal probes run only
-    /// once.
+    /// For each parameter combination, a digest of a tiny test run, to detect stale stored results.
+    ///
+    /// Equal test runs are performed only once.
     private func behaviours(of trials: [StudyTrial], _ common: UInt64) async -> [Int: UInt64] {
         var names: [Int: String] = [:]
         var probes: [String: StudyTrial] = [:]

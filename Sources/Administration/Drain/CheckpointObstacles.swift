@@ -9,7 +9,9 @@ struct CheckpointObstacles {
     let table: TaskTable
     let membership: Membership
 
-    /// Failures that block a move; the others are the program's fault, or pass when it exits.
+    /// The checkpoint failures that keep a drain from moving a task.
+    ///
+    /// Other failures are the program's fault, or clear up when it exits.
     private static let causes: Set<CheckpointFailure.Cause> = [
         .noSpace, .tooLarge, .failed, .timedOut, .notCopied,
     ]
@@ -28,7 +30,8 @@ struct CheckpointObstacles {
         if let own = membership.member(membership.id), has(.diskFailing, own) {
             return CheckpointFailure(.noSpace)
         }
-        // A peer with a full blob store counts only if this attempt already has a checkpoint.
+        // Look for a peer that can store a copy. One with a full blob store qualifies only if this
+        // attempt already has a checkpoint.
         let wasCopied = register?.checkpoints.first?.token == attempt
         let hasKeeper = membership.members.contains { peer in
             peer.id != membership.id && (peer.state == .alive || peer.state == .suspect)

@@ -48,8 +48,8 @@ package struct Drain: Sendable {
 
     /// The delay before retrying to copy files that no peer accepted.
     private static let copyRetryInterval: Duration = .seconds(2)
-    /// The delay between the first leadership transfers; later ones are rare, as each stalls the
-    /// lock.
+    /// The delay between the first `transfersMax` tries to transfer the lock's leadership; later
+    /// tries use `lateTransferInterval`, since each stalls the lock.
     private static let transferInterval: Duration = .seconds(2)
     private static let lateTransferInterval: Duration = .seconds(60)
     /// The most leadership transfers to wait for; then the drain finishes while still leader.
@@ -62,14 +62,14 @@ package struct Drain: Sendable {
     private let mutation: NodeMutation?
     /// The time that gossip needs to spread the node's drained state.
     ///
-    /// Clients see that state only then: a node that stopped sooner would look failed.
+    /// Clients are told only after this delay, since a node stopped sooner would look failed.
     private let gossipTime: Duration
     /// The persisted drain state, and the commands waiting for the disk.
     package var store: DrainStore
     /// The drain in progress, if any.
     private var current: NodeDrain?
     private var deadline: Instant?
-    /// When the tasks that ran at the deadline were told to stop.
+    /// When the tasks still running at the drain's deadline were told to stop.
     private var moveTime: Instant?
     /// Tasks left running past the deadline, because their checkpoints would be lost.
     private var unsaved: [(id: ContainerID, failure: CheckpointFailure)] = []
@@ -116,7 +116,7 @@ package struct Drain: Sendable {
         return [.gossip(.updateMetadata(advertised))]
     }
 
-    /// Stops the handover, which starts over if the drain goes on.
+    /// Stops copying files and tasks to peers; the copying restarts if the drain continues.
     mutating func interruptHandover() -> [Action] {
         defer { handover = .waiting(until: .zero) }
         return handover == .files || handover == .taskTable ? [.cancelHandover] : []
@@ -137,7 +137,7 @@ package struct Drain: Sendable {
             return actions + interruptHandover() + [.notice(.info, "this node accepts tasks again")]
         }
         if let deadline { actions.append(.timer(.lifecycle(.drain), due: deadline)) }
-        // These tasks have not started, so another node can take them at no cost.
+        // Release the tasks that have not started; another node can take them at no cost.
         let unstarted = context.supervisor.claims { $0.phase == .creating && !$0.isReadyRank }
         let text = "this node is \(current.stateName), and accepts no tasks until it is resumed"
         return actions + [.notice(.info, text)]
@@ -171,7 +171,9 @@ package struct Drain: Sendable {
             + moved.map { .end($0, because: .drained) }
     }
 
-    /// Retries the checkpoints of `unsaved` until `saveTimeMax`; periodic checkpoints go on after.
+    /// Retries failed checkpoints that block the drain, up to `saveTimeMax` past its deadline.
+    ///
+    /// After that, only periodic checkpoints are taken.
     private mutating func retrySaves(_ context: Context) -> [Action] {
         guard !unsaved.isEmpty, nextSave <= context.now, !isStalled(at: context.now) else {
             return []
@@ -240,14 +242,14 @@ package struct Drain: Sendable {
 
     // MARK: Queries
 
-    /// Whether stopping the program would end its task as lost, and the operator has not allowed that.
+    /// Whether stopping the program would end its task as lost, and the drain is not forced.
     private func isUnmovable(_ allocation: Allocation) -> Bool {
         guard current?.isForced != true, !mutation.isOn(.movesLastAttempts) else { return false }
         return allocation.mayBeRunning && allocation.endCause == nil
             && !allocation.survivesLoss
     }
 
-    /// Why the task's checkpoint would be lost, unless the operator has allowed that.
+    /// Why moving the task would lose its checkpoint; always `nil` if the drain is forced.
     private func checkpointObstacle(for allocation: Allocation, _ context: Context)
         -> CheckpointFailure?
     {
@@ -262,7 +264,7 @@ package struct Drain: Sendable {
         !unsaved.isEmpty && moveTime.map { now - $0 >= Drain.saveTimeMax } == true
     }
 
-    /// The drain step that must finish before the node holds no claims; `nil` if it holds none.
+    /// What the drain waits for until all claims end: tasks, quorum or results; `nil` if nothing.
     private func claimsStep(_ context: Context) -> DrainReport.Step? {
         if mutation.isOn(.drainsWithoutWaiting) { return nil }
         if context.supervisor.hasLiveContainers { return .tasks }

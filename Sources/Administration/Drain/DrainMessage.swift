@@ -5,7 +5,7 @@ import Model
 enum DrainMessage: Equatable {
     /// A client's command for the receiver; repeated under the same number until it is answered.
     case command(UInt64, DrainCommand)
-    /// The reply to a command; unsaved tasks in it require `FeatureLevel.release4`.
+    /// The reply to a command; the report's `unsaved` list requires `FeatureLevel.release4`.
     case report(UInt64, DrainReport)
     case refusal(UInt64, Refusal)
 
@@ -113,7 +113,7 @@ extension Action {
 
 /// A client's request to start, end or query a member's drain.
 package enum DrainCommand: Hashable, Sendable {
-    /// Change nothing.
+    /// Only report the drain's state.
     case status
     /// Take no new work, and move the running tasks after `deadline`.
     ///

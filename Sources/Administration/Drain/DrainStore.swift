@@ -14,7 +14,7 @@ package struct DrainStore: Sendable {
         case peer(NodeID, UInt64)
     }
 
-    /// The key in `DurableSpace.identity`.
+    /// The key of the saved drain state in `DurableSpace.identity`.
     private static let key: [UInt8] = [17]
     /// How many commands may wait for the disk.
     private static let waitingMax = 64
@@ -138,7 +138,7 @@ extension DrainStore.Asker {
         case .client(let request): return .reply(request, .drain(report))
         case .peer(let node, let number):
             var report = report
-            // Older nodes can't decode `unsaved`; `unmovable` lists the same tasks.
+            // Omit `unsaved`, which older nodes can't decode; its tasks are also in `unmovable`.
             if membership.member(node)?.metadata.features ?? .initial < .release4 {
                 report.unsaved = []
             }

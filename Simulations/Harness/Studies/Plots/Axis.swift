@@ -1,4 +1,4 @@
-/// One axis of a plot: which values it holds, and where they lie.
+/// One axis of a plot, which maps a range of values to coordinates.
 struct Axis {
     enum Scale: Hashable {
         case linear
@@ -11,12 +11,12 @@ struct Axis {
         var label: String
     }
 
-    /// The least value, and the greatest.
+    /// The least (`low`) and greatest (`high`) value on the axis.
     let low: Double
     let high: Double
     /// The ticks in ascending order.
     let ticks: [Tick]
-    /// Where the least value lies in the drawing, and where the greatest does.
+    /// The coordinates of the axis's least (`start`) and greatest (`end`) value.
     let start: Double
     let end: Double
     private let scale: Scale

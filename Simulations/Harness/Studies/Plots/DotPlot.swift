@@ -5,9 +5,9 @@
 package struct DotPlot: Sendable {
     /// An estimate of one row.
     package struct Dot: Hashable, Sendable {
-        /// The number of its row.
+        /// The index of the dot's row.
         package var row: Int
-        /// The number of its series.
+        /// The index of the dot's series.
         package var series: Int
         /// The estimate.
         package var value: Double

@@ -2,14 +2,14 @@
 package struct Drawing: Sendable {
     /// The size in SVG units; a page scales the drawing to its column.
     package var width: Double
-    /// See `width`.
+    /// The height in SVG units.
     package var height: Double
     /// The description for screen readers.
     package var label: String
-    /// Its elements.
+    /// The drawing's SVG elements.
     package var elements: [String] = []
 
-    /// An `svg` element for a page that has `PlotStyle`.
+    /// An `svg` element to embed in a page that includes the CSS of `PlotStyle`.
     package var inline: String {
         "<svg \(attributes)>\n\(elements.joined(separator: "\n"))\n</svg>"
     }

@@ -19,9 +19,9 @@ package struct LinePlot: Sendable {
 
     /// One line.
     package struct Series: Sendable {
-        /// What the legend calls it.
+        /// The series' label in the legend.
         package var name: String
-        /// The number of its colour, the same in all plots of a report.
+        /// The series' colour index, the same in all plots of a report.
         package var style: Int
         /// The points, in rising order of x.
         package var points: [Point]

@@ -57,7 +57,7 @@ struct PlotFrame {
         }
     }
 
-    /// Lines and labels of the axis below the marks.
+    /// Draws the horizontal axis's grid lines and labels.
     func drawBelow(_ axis: Axis, title: String, in drawing: inout Drawing) {
         var taken = -Double.infinity
         for tick in axis.ticks {
@@ -73,7 +73,7 @@ struct PlotFrame {
             title, "axis", at: ((left + right) / 2, bottom + 38), anchor: "middle")
     }
 
-    /// Lines and labels of the axis at the left of the marks.
+    /// Draws the vertical axis's grid lines and labels.
     func drawLeft(_ axis: Axis, title: String, in drawing: inout Drawing) {
         var taken = Double.infinity
         for tick in axis.ticks {

@@ -2,15 +2,15 @@
 package struct TimelinePlot: Sendable {
     /// One task's time on a node.
     package struct Bar: Hashable, Sendable {
-        /// The number of its node's row.
+        /// The index of the row for the task's node.
         package var row: Int
-        /// Which of the node's lanes it lies in: tasks that overlap lie side by side.
+        /// The bar's sub-row within its node's row; overlapping tasks get different ones.
         package var lane: Int
-        /// When it began and ended, in seconds.
+        /// When the task started, in seconds.
         package var start: Double
-        /// See `start`.
+        /// When the task ended, in seconds.
         package var end: Double
-        /// The number of its colour.
+        /// The bar's colour index.
         package var style: Int
         /// The tooltip.
         package var title: String
@@ -18,7 +18,7 @@ package struct TimelinePlot: Sendable {
 
     /// What the rows are called, from the top.
     package var rows: [String]
-    /// How many lanes each row has.
+    /// How many sub-rows each node's row needs for overlapping tasks.
     package var lanes: [Int]
     /// The bars.
     package var bars: [Bar]

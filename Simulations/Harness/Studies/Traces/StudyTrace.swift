@@ -10,15 +10,15 @@ package import Model
 package struct StudyTrace: Sendable {
     /// One line of the trace: tasks that are submitted together.
     package struct Job: Hashable, Sendable {
-        /// When it is submitted, in nanoseconds since the first one was.
+        /// When the job is submitted, in nanoseconds since the trace's first job.
         package var submitted: Int64
-        /// How long its tasks run, in nanoseconds.
+        /// How long each of the job's tasks runs, in nanoseconds.
         package var services: [Int64]
         /// What each of the job's tasks asks for; `nil` uses the study's value.
         package var demand: Resources?
-        /// Who submits it; empty when nobody is named.
+        /// The job's submitter; empty if the trace records none.
         package var user: String
-        /// How long its tasks may run, in nanoseconds, if that was recorded.
+        /// The time limit of the job's tasks, in nanoseconds, if one was recorded.
         package var timeout: Int64?
         /// On how many nodes each of the job's tasks runs; `nil` uses the study's value.
         package var nodeCount: Int?
@@ -41,7 +41,7 @@ package struct StudyTrace: Sendable {
 
     /// How many tasks a trace may have.
     package static let taskCountMax = 1_000_000
-    /// The latest submission and the longest run time, in seconds.
+    /// The upper limit on a trace's submission times and run times, in seconds.
     package static let secondsMax = 1e8
 
     /// Fits a part of a log to the given nodes.

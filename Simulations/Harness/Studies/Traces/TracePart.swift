@@ -6,7 +6,7 @@ package struct TracePart: Hashable, Sendable {
     package var start = Duration.zero
     /// The part's length; zero extends to the end of the trace.
     package var length = Duration.zero
-    /// How many jobs it has at most; 0 for all.
+    /// The most jobs to replay; 0 for all.
     package var jobCountMax = 0
 
     /// Makes the part that is the whole trace.
@@ -41,6 +41,6 @@ package enum WideJobs: String, CaseIterable, Sendable, StudyValue {
         self = value
     }
 
-    /// Its name.
+    /// The option's name.
     package var text: String { rawValue }
 }

@@ -3,17 +3,17 @@ import ControlAPI
 import Model
 import NIOHTTP1
 
-// Parses error messages: versions 0.1.0 and 0.2.0 send no subcode, and none sends a field name.
+// These checks parse error text: 0.1.0 and 0.2.0 send no subcode, and no version a field name.
 extension ServerError {
-    /// Whether the node has no such route.
+    /// Whether the error means that the node does not know the requested API path.
     var isUnknownPath: Bool {
         subcode == ErrorBody.unknownPath || status == 404 && wasWorded(.unknownPath)
     }
 
-    /// Whether the task takes no input, or takes none any more.
+    /// Whether the error means that the task's standard input is absent or closed.
     var isNoInput: Bool { subcode == ErrorBody.noInput || code == .conflict && wasWorded(.noInput) }
 
-    /// Whether the node does not know a field at the top of a request.
+    /// Whether the error means that the node does not know the top-level request field `name`.
     func lacksField(_ name: String) -> Bool {
         ReleasedError.unknownRequestField(name).isSaid(by: message)
     }
@@ -33,7 +33,7 @@ extension ServerError {
         return lacksArrays ? "run arrays or dependencies" : nil
     }
 
-    /// The spec without its local folder and shell fields, if the node rejected those.
+    /// The spec to retry with, minus its newest `local…` fields, if an older node rejected one.
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
         // Each rejection drops the fields of one more release: 0.6.0, 0.5.0, then 0.4.0.

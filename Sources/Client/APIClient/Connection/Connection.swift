@@ -23,7 +23,7 @@ package struct Connection: Sendable {
     var silenceMax: Duration = .seconds(60)
     /// How long a command that follows a task keeps retrying when no node answers.
     private(set) var patience = Outage.lengthMax
-    /// The event after which event streams resume.
+    /// The ID of the last event received, after which an event stream resumes.
     var lastEventID: String?
 
     /// Resolves the nodes and their transports; a given login overrides the saved one.
@@ -66,7 +66,7 @@ package struct Connection: Sendable {
         return try await route.endpoint()
     }
 
-    /// A connection that stays with the present node, for a session that only this node knows.
+    /// A copy that never fails over, for a session that only the current node knows.
     package func pinned() async throws -> Connection {
         var pinned = self
         pinned.target = .one(try await open())
@@ -152,7 +152,7 @@ package struct Connection: Sendable {
         }
     }
 
-    /// A copy of this connection that retries through outages as long as these tasks can pause.
+    /// A copy of this connection that retries through outages for at least the tasks' patience.
     package func following(_ tasks: [TaskView]) -> Connection {
         var patient = self
         patient.patience = tasks.compactMap(\.patienceSeconds).map { .seconds($0) }

@@ -1,7 +1,7 @@
 import Console
 import Foundation
 
-/// Briefly remembers the node that a list failed over to, so that later commands start there.
+/// Briefly remembers the node that a command failed over to, so that later commands try it first.
 struct Detour: Sendable {
     private let file: URL?
     /// The file's first line: the node list that the saved node belongs to.

@@ -16,7 +16,7 @@ package struct Endpoint: Sendable {
     /// The node's display name.
     package let name: String
     private(set) var tunnel: SSHTunnel?
-    /// The saved logins to suggest on failure, if this node was only the default.
+    /// The saved logins to suggest if connecting fails and the user did not choose this node.
     var alternatives: LoginStore?
     /// The node's token and TLS trust; `nil` if neither is needed.
     private var login: Login?
@@ -24,9 +24,11 @@ package struct Endpoint: Sendable {
     /// The most retries on a Unix socket with a full listen queue; nothing was sent yet.
     static let busyRetriesMax = 250
     static let busyPause: Duration = .milliseconds(20)
-    /// The retry delay on a task's own socket, whose daemon may be restarting; a minute in all.
+    /// The delay between retries on a head job's socket during a daemon restart; a minute in all.
     private static let restartPause: Duration = .milliseconds(240)
 
+    /// Parses a node's name: `unix:PATH`, `ssh://HOST` or `HOST:PORT`.
+    ///
     /// - Throws: `InvalidInput` if the name is invalid, or has no login.
     init(_ name: String, login given: Login?, _ logins: LoginStore) throws {
         self.name = name

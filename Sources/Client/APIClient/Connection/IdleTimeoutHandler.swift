@@ -9,7 +9,7 @@ final class IdleTimeoutHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer
 
-    /// The ticks per timeout; a suspended client loses at most one tick of its timeout.
+    /// How many timer ticks make up the timeout; suspending the client uses up at most one.
     static let partCount = 6
 
     private let part: TimeAmount

@@ -6,7 +6,7 @@ import Secrets
 
 /// Finds the socket of the daemon on this machine.
 enum LocalSocket {
-    /// The socket of the user's own daemon, or else the one that a daemon offers to a group.
+    /// The socket of the user's own daemon, or else the socket shared with a Unix group.
     static func find(
         _ environment: [String: String], user: uid_t = geteuid(),
         shared: String = APIPaths.userSocket, service: ServiceFile = ServiceFile()
@@ -21,7 +21,8 @@ enum LocalSocket {
         return access(own, F_OK) != 0 && access(shared, F_OK) == 0 ? shared : own
     }
 
-    /// Advice for a task that cannot reach `node`; `nil` outside a task, and for its own socket.
+    /// Advice for a client inside a task that cannot reach `node`; `nil` outside a task, or if
+    /// `node` is the task's own socket.
     static func remedyInTask(for node: String) -> String? {
         guard getenv("MAGPIE_TASK_ID") != nil, node != "unix:\(TaskClient.socket)" else {
             return nil

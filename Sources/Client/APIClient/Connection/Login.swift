@@ -13,7 +13,7 @@ package struct Login: Codable, Sendable {
     /// The CAs trusted instead of a pinned certificate: a PEM file, or empty for the system's.
     var authorities: String?
 
-    /// Trusts either the certificate or the authorities.
+    /// Makes a login that trusts either a pinned certificate or certificate authorities.
     package init(token: String, certificate: Data? = nil, authorities: String? = nil) {
         (self.token, self.certificate, self.authorities) = (token, certificate, authorities)
     }
@@ -28,7 +28,7 @@ package struct Login: Codable, Sendable {
     enum Trust: Sendable {
         /// The node must present exactly this certificate.
         case certificate([UInt8])
-        /// A CA in this file, or with `nil` a system CA, must have signed it for the node's host.
+        /// A CA in this file, or a system CA if `nil`, must have signed the host's certificate.
         case authorities(String?)
     }
 }
@@ -37,7 +37,7 @@ package struct Login: Codable, Sendable {
 package struct LoginStore: Sendable {
     let file: String
 
-    /// How many nodes `advice` names.
+    /// The most nodes that the advice on saved logins lists.
     private static let nodesShownMax = 8
 
     /// Locates the store from the environment's config directory.

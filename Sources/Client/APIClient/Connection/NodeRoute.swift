@@ -36,7 +36,7 @@ final class NodeRoute: Sendable {
         detour = canBeSlow ? Detour(of: endpoints.map(\.name), environment) : nil
     }
 
-    /// The route over some nodes; `nil` for a single one that needs no ssh.
+    /// The process's shared route for these nodes; `nil` for a single node that needs no ssh.
     static func over(_ endpoints: [Endpoint], _ environment: [String: String]) -> NodeRoute? {
         guard endpoints.count > 1 || endpoints[0].tunnel != nil else { return nil }
         return shared.withLock { routes in

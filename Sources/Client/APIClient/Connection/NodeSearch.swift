@@ -15,7 +15,7 @@ struct NodeSearch {
         case late(String)
     }
 
-    /// The node that the command has used so far; another one must match it.
+    /// The node that the command used so far; a replacement must have the same cluster and user.
     private let earlier: Found?
     private var untried: [Endpoint]
     /// Why nodes cannot be used, by name.
@@ -23,7 +23,7 @@ struct NodeSearch {
 
     /// The delay before the next node is probed: longer than most logins, yet short.
     private static let headStart: Duration = .seconds(1)
-    /// The longer delay for the node in use, so that a short stall causes no failover.
+    /// The delay before probing past the node in use, so that a short stall causes no failover.
     private static let ownHeadStart: Duration = .seconds(5)
 
     init(among endpoints: [Endpoint], after earlier: Found?) {
@@ -46,7 +46,7 @@ struct NodeSearch {
         return nil
     }
 
-    /// Probes without prompts; stops early if a node needs a prompt, and queues that node first.
+    /// Probes nodes without ssh prompts; if one needs a prompt, stops and queues that node first.
     private mutating func race() async -> Found? {
         await withTaskGroup(of: Event.self) { group in
             defer { group.cancelAll() }

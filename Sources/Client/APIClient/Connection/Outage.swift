@@ -5,7 +5,7 @@ package struct Outage {
     /// How long a command keeps retrying when no node answers.
     static let lengthMax: Duration = .seconds(60)
 
-    /// How long a node may stay away before the user is told.
+    /// How long a node may be unreachable before the user is told.
     package static let silentMax: Duration = .seconds(2)
     /// The pause before a request is repeated.
     static let pause: Duration = .milliseconds(200)

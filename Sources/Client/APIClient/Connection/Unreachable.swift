@@ -25,7 +25,7 @@ package struct Unreachable: WordedError {
     /// Whether the ssh login might succeed if it could prompt the user.
     var needsPrompt = false
 
-    /// How many other nodes' failures a message names.
+    /// The most failures of other nodes that one error message lists.
     private static let othersShownMax = 4
 
     /// Whether an error while reading a response means that the connection broke.

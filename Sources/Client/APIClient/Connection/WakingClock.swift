@@ -18,7 +18,7 @@ package struct WakingClock {
         initialDelay: TimeAmount(gapMax / 2), delay: TimeAmount(gapMax / 2)
     ) { _ in _ = shared.withLock { $0.read(at: .now) } }
 
-    /// The waking time since this was first read.
+    /// The time since the clock's first reading, excluding sleep and suspension.
     package static var now: Duration {
         withExtendedLifetime(reader) { shared.withLock { $0.read(at: .now) } }
     }

@@ -130,7 +130,7 @@ extension Connection {
         do {
             try await ask(.GET, APIPaths.forward("0", port: 1))
         } catch let error as ServerError {
-            // A node with this route rejects only the GET method, not the path.
+            // A node that supports forwarding rejects only the GET method, not the path.
             if error.isUnknownPath { throw InvalidInput(upgradeAdvice(for: "forward ports")) }
         }
     }

@@ -37,7 +37,7 @@ final class ForwardedConnections: Sendable {
 
     // MARK: The task
 
-    /// The attempt that runs; `nil` while connections have to wait.
+    /// The task's running attempt; `nil` while new connections must wait for one.
     var attempt: Attempt? { state.withLock { $0.isRunning ? $0.latest : nil } }
 
     func noteWait() { state.withLock { $0.isRunning = false } }
@@ -106,7 +106,7 @@ final class ForwardedConnections: Sendable {
         }
     }
 
-    /// Tells the user why a connection was closed, unless the same was just said.
+    /// Tells the user why a connection was closed, unless this problem was reported recently.
     func report(_ problem: String) {
         let isNew = state.withLock { state in
             state.reported = state.reported.filter { .now - $0.value < Self.reportInterval }

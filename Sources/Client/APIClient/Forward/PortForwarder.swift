@@ -21,7 +21,7 @@ package final class PortForwarder: Sendable {
     /// How long connections may take to deliver remaining data after the task ends.
     private static let drainTimeMax: Duration = .seconds(30)
 
-    /// Connections go to rank 0 unless another is named.
+    /// Makes a forwarder to a task's `rank`, by default rank 0.
     package init(through node: Connection, rank: Int? = nil) {
         (self.node, self.rank) = (node, rank)
     }

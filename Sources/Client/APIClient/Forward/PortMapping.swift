@@ -2,7 +2,7 @@ package import ControlAPI
 
 /// A local port, and the port in a task to which it leads.
 package struct PortMapping: Hashable, Sendable {
-    /// 0 for any free port.
+    /// The local port; 0 picks any free port.
     var local: UInt16
     /// The port in the task.
     package var remote: UInt16
@@ -10,7 +10,7 @@ package struct PortMapping: Hashable, Sendable {
     /// Where a browser finds the port.
     package var url: String { "http://127.0.0.1:\(local)" }
 
-    /// How many ports one client forwards.
+    /// The most ports that one client forwards.
     static let countMax = 64
 
     /// Reads `[LOCAL:]PORT`, and docker's `127.0.0.1:LOCAL:PORT/tcp`.

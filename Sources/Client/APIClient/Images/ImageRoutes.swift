@@ -39,7 +39,8 @@ extension Connection {
     package func prepare(image: String, _ policy: PullPolicy) async throws {
         guard policy != .never, let name = ImageName(image) else { return }
         let lookup = try await lookUp(name)
-        // Don't pull on an older node, which has no lookup; its error says how to pull.
+        // Skip the pull if the image exists, or if the node is too old to look it up; that node's
+        // error says how to pull.
         if policy == .missing, lookup == nil || lookup?.digest != nil { return }
         do {
             _ = try await pull(PullRequest(reference: image), of: name, lookup)
@@ -68,7 +69,7 @@ extension Connection {
         return path(APIPaths.images + route, [("name", whole)])
     }
 
-    /// Asks the node about a name; `nil` when its version has no such route.
+    /// Looks up an image name on the node; `nil` if the node is too old for lookups.
     private func lookUp(_ name: ImageName) async throws -> ImageLookup? {
         do {
             return try await call(.GET, Self.path(ofImage: "\(name)", "/lookup")) as ImageLookup

@@ -14,6 +14,8 @@ struct ImportSource: AsyncSequence, AsyncIteratorProtocol, Sendable {
     /// How much is read at a time, in bytes.
     private static let chunkSizeBytes = 256 << 10
 
+    /// Opens a file, or starts tar on a directory.
+    ///
     /// - Throws: `InvalidInput` if the path is missing or unreadable.
     init(_ path: String) throws {
         guard let status = Files.target(path) else {

@@ -13,12 +13,12 @@ import OperatingSystem
 /// Source: containers-auth.json(5); docker's credential helper protocol.
 struct StoredCredentials {
     var environment = ProcessInfo.processInfo.environment
-    /// Reports a skipped file or helper, never its content.
+    /// Warns of a skipped auth file or credential helper, never revealing its content.
     var warn: (String) -> Void = { Output.notice($0) }
 
-    /// The largest file, and the largest answer of a helper, in bytes.
+    /// The size limit in bytes for an auth file, and for a credential helper's output.
     static let sizeBytesMax = 1 << 20
-    /// How long a helper may take, in seconds; it may have to unlock a key ring.
+    /// A credential helper's timeout in seconds; it may have to unlock the user's keychain.
     private static let helperSecondsMax = 60
     /// The key under which docker keeps Docker Hub's entry.
     private static let dockerHubKey = "https://index.docker.io/v1/"
@@ -39,7 +39,7 @@ struct StoredCredentials {
         return podman + (docker.map { ["\($0)/config.json"] } ?? [])
     }
 
-    /// The text of an auth file with the one entry for an image at a registry; `nil` for none.
+    /// The text of an auth file that holds only the image's credentials; `nil` if none are stored.
     func find(for name: ImageName, at registry: String) -> String? {
         let path = registry == ImageName.dockerHub ? name.paths.last ?? name.path : name.path
         for file in files {
@@ -129,7 +129,7 @@ struct StoredCredentials {
         )
     }
 
-    /// The registry, or the namespace in it, that a key stands for; a URL stands for its host.
+    /// The registry or namespace that an auth file's key applies to; for a URL, its host.
     private static func scope(of key: String) -> String {
         var parts = key.split(separator: "/").map(String.init)
         if ["http:", "https:"].contains(parts.first) { parts = Array(parts.dropFirst().prefix(1)) }

@@ -30,7 +30,7 @@ package struct BlobAPI: Sendable {
     /// How long a node may take to check and sync a whole tree.
     static let treeWait: Duration = .seconds(3_600)
 
-    /// Uses the nodes of a connection.
+    /// Makes a blob client that sends its requests through `connection`.
     package init(_ connection: Connection) { self.connection = connection }
 
     /// Checks that the node is there and can store files.

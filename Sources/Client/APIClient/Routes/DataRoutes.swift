@@ -20,7 +20,7 @@ extension BlobAPI {
         }
     }
 
-    /// Makes a tree that the node stores the current version of a data set.
+    /// Sets a data set's current version to a tree that the node already stores.
     package func put(data name: String, _ tree: FileTree) async throws -> DataView {
         try await repeating {
             try await connection.call(
@@ -36,7 +36,7 @@ extension BlobAPI {
         }
     }
 
-    /// How long a node may take to ask all others, some of which may be silent.
+    /// The timeout for a node to query all its peers, some of which may not answer.
     private static let listWait: Duration = .seconds(120)
     private static let action = "store data sets"
 }

@@ -14,11 +14,11 @@ package struct FetchedResults: Sendable {
     /// The latest report, which completes after the earlier ones; downloads don't wait for it.
     private var sending: Task<Void, Never>?
 
-    /// How long the results of an array's chunks are collected for one report.
+    /// How long an array's downloaded results are batched before they are reported.
     private static let interval: Duration = .seconds(1)
     private static let answerWait: Duration = .seconds(5)
 
-    /// `task` must be the full ID, not a prefix.
+    /// Starts tracking a task's downloads; `task` must be the full ID, not a prefix.
     package init(of task: String, _ connection: Connection) {
         (self.task, self.connection) = (task, connection)
     }
@@ -37,7 +37,7 @@ package struct FetchedResults: Sendable {
         if let chunk { chunks.append(chunk) }
     }
 
-    /// Reports the noted results in the background, if `isSynced` returns true.
+    /// Reports downloaded results in the background, if `isSynced` confirms they are on disk.
     package mutating func send(after isSynced: @escaping @Sendable () async -> Bool) {
         let request = FetchedRequest(trees: trees.map(\.description), chunks: chunks)
         (trees, chunks, lastReport) = ([], [], .now)

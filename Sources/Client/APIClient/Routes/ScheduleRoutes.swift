@@ -4,7 +4,7 @@ import Model
 import NIOHTTP1
 
 extension Connection {
-    /// Has the node check an expression and a zone, and whether the cluster can run schedules.
+    /// Has the node validate a cron expression, a time zone, and the cluster's schedule support.
     package func check(cron: String, zone: String) async throws {
         let path = Self.path(APIPaths.cron, [("cron", cron), ("time_zone", zone)])
         let _: [String] = try await call(.GET, path, to: "run schedules")
@@ -15,7 +15,7 @@ extension Connection {
         try await call(.GET, APIPaths.schedules, to: "run schedules")
     }
 
-    /// The schedule with a name, an ID or a part of one.
+    /// Finds a schedule by name, ID or partial ID.
     package func schedule(_ name: String) async throws -> ScheduleView {
         try await call(.GET, of: name)
     }

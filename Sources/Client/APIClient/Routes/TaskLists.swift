@@ -4,7 +4,7 @@ package import Model
 import NIOHTTP1
 
 extension Connection {
-    /// Maps the matching tasks in `window` through `keep`, and counts the other matches.
+    /// Maps the matching tasks in `window` through `keep`, and counts the matches outside it.
     package func tasks<Item>(
         in states: [RunState] = [], _ filter: TaskFilter, submitter: String? = nil,
         window: TaskWindow,
@@ -37,7 +37,7 @@ extension Connection {
         let response = try await send(
             .GET, Connection.path(APIPaths.tasks, parameters), nil,
             accept: APIPaths.frames, timeout: Connection.answerWait)
-        // An older node ignores names and windows, and sends all tasks.
+        // An older node ignores the name filter and `window`, and sends all tasks.
         let omittedCount = response.headers.first(name: TaskWindow.omittedHeader).flatMap {
             Int($0)
         }

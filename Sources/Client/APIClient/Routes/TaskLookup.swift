@@ -91,7 +91,9 @@ extension Connection {
         return try await newestTask(named: word) != nil
     }
 
-    /// The ID of the member `NAME_17`; a retry that lacks it stands for the array that it continues.
+    /// Resolves a word like `NAME_17` to an array member's ID.
+    ///
+    /// If the array is a retry without that index, the arrays that it retries are searched.
     private func memberID(named word: String) async throws -> String? {
         let fields = word.fields(separatedBy: "_")
         let name = fields.dropLast().joined(separator: "_")

@@ -4,7 +4,7 @@ import Foundation
 import NIOHTTP1
 
 extension Connection {
-    /// A task or member, by its ID; the node first waits up to `seconds` for its end.
+    /// Fetches a task or array member by ID; the node first waits up to `seconds` for it to end.
     package func task(_ id: String, waiting seconds: Int? = nil, timeout: Duration = answerWait)
         async throws -> TaskView
     {
@@ -19,7 +19,7 @@ extension Connection {
         { return nil }
     }
 
-    /// Cancels a task, an array or a queued member.
+    /// Cancels a task, an array or a queued array member.
     package func cancel(_ id: String, timeout: Duration = answerWait) async throws {
         try await ask(.POST, "\(APIPaths.task(id))/cancel", timeout: timeout)
     }
@@ -64,7 +64,7 @@ extension Connection {
         try await call(.GET, "\(APIPaths.timeline)?since=1s&limit=\(limit)")
     }
 
-    /// The states of an array's members at some positions.
+    /// The states of the array members at the positions in `range`.
     package func members(of id: String, _ range: Range<Int>, cells: Int) async throws
         -> MemberMapView
     {
@@ -81,7 +81,7 @@ extension Connection {
             .POST, route, SnapshotRequest(path: path, attempt: attempt), timeout: BlobAPI.treeWait)
     }
 
-    /// Snapshots the outputs so far of a running task, member or rank, at the cost of what has changed.
+    /// Incrementally snapshots the outputs of a running task, array member or rank.
     package func outputsSoFar(of id: String, rank: Int?, below path: String?) async throws
         -> TreeView
     {
@@ -100,7 +100,7 @@ extension Connection {
         }
     }
 
-    /// A row for a task, or for each member of an array.
+    /// The data for comparing runs: one row for a task, or one for each member of an array.
     package func rows(of id: String) async throws -> [RowView] {
         var rows: [RowView] = []
         _ = try await askNewRoute(for: "compare runs") {
@@ -129,7 +129,7 @@ extension Connection {
             }
             do {
                 for try await event in EventData(body: body, node: name) {
-                    // Skip gap events: the next event has the task's whole history.
+                    // Skip notices of missed events: the next event has the task's whole history.
                     guard let task = try? JSONDecoder().decode(TaskView.self, from: event.data)
                     else { continue }
                     try take(task)

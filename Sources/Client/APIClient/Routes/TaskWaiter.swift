@@ -13,10 +13,10 @@ package struct TaskWaiter {
     /// When all open tasks are next polled.
     private var due = ContinuousClock.now
 
-    /// How long one request waits for an end, in seconds.
+    /// The longest time that one long poll waits for a task to end, in seconds.
     private static let waitSecondsMax = 30
 
-    /// Begins with the tasks as they were seen a moment ago.
+    /// Starts waiting for tasks whose status was just fetched.
     package init(of tasks: [TaskView], _ connection: Connection) {
         self.connection = connection.following(tasks)
         open = tasks
@@ -57,8 +57,7 @@ package struct TaskWaiter {
     }
 
     private mutating func note(_ task: TaskView, hasWaited: Bool) {
-        // If the outputs aren't replicated yet, keep the task open for one long poll, which waits
-        // for that.
+        // If the outputs aren't replicated yet, wait for their copies with one long poll.
         let isCopying = task.unconfirmed && !task.allOutputs.isEmpty && !hasWaited
         // Wait for an array's last result, which shows whether all files were stored.
         let lacksResults = task.unconfirmed && task.array != nil && task.spec?.files != nil

@@ -7,14 +7,14 @@ import OperatingSystem
 /// A jump host's ssh inherits environment variables, but not `BatchMode`. Without an answer ssh
 /// sends an empty password three times, and hosts ban users who fail often.
 package enum Askpass {
-    /// Precedes the question on ssh's standard error.
+    /// The prefix with which an unanswerable prompt is written to ssh's standard error.
     static let mark = "ssh could not ask:"
 
     /// The variable with the user's own askpass program; empty for none.
     private static let programVariable = "MAGPIE_SSH_ASKPASS"
     /// The variable with the PID of the ssh that the client started.
     private static let processVariable = "MAGPIE_SSH_PROCESS"
-    /// Prefixes of prompts for a key; without an answer, ssh just tries its next key.
+    /// Prefixes of ssh's prompts to unlock a key; without an answer, ssh tries its next key.
     private static let keyQuestions = ["Enter passphrase for ", "Enter PIN for "]
     private static let usualPrograms = ["/usr/bin/ssh-askpass", "/usr/libexec/openssh/ssh-askpass"]
 

@@ -1,7 +1,7 @@
 import Glibc
 import OperatingSystem
 
-/// Gives the bridge a group that its user joined after login, as ssh logins can last hours.
+/// Adds a Unix group that the user joined after login to the bridge, as ssh logins can last hours.
 enum LateGroup {
     private static let sg = "/usr/bin/sg"
 

@@ -41,7 +41,7 @@ struct RefusedLogins {
         return entry.map { SSHFailure(host: host, code: $0.failure.code, said: $0.failure.said) }
     }
 
-    /// Notes a failure, if it is a refusal.
+    /// Records an ssh failure if it was a refused login.
     mutating func note(_ failure: SSHFailure, couldAsk: Bool, at now: ContinuousClock.Instant) {
         guard let refusal = failure.refusal else { return }
         let place = refusal.isByGateway ? gateway(of: failure.host) : .host(failure.host)

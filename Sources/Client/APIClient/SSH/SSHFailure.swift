@@ -8,7 +8,7 @@ struct SSHFailure: Error {
     let host: SSHHost
     /// ssh's exit code, as a shell reports it.
     let code: Int32
-    /// The end of what ssh and the host have printed.
+    /// The tail of the output from ssh and the remote host.
     let said: String
     /// Whether the login was slow enough that the user may have typed a password.
     var mayHaveAsked = false
