@@ -3,7 +3,7 @@
 /// A progress bar can make one line of many megabytes. A line can be shortened piece by piece as it
 /// arrives, with the same result.
 package enum BriefLine {
-    /// How much of each end of a long line stays.
+    /// How many bytes are kept at each end of a shortened line.
     package static let edgeSizeBytes = 4 << 10
 
     private static let carriageReturn = UInt8(ascii: "\r")

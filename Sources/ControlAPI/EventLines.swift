@@ -25,7 +25,7 @@ package struct StreamEvent: Hashable, Sendable {
     package let data: Data
 }
 
-/// Parses server-sent events whose data is a single, final line.
+/// Parses server-sent events that each end with a single `data` line.
 ///
 /// Source: HTML Living Standard, "Server-sent events".
 package struct EventLines: Sendable {

@@ -11,9 +11,9 @@ package protocol KnownFields: Codable, Sendable {
 }
 
 extension KnownFields {
-    /// None by default.
+    /// By default, no field is a nested object.
     package static var parts: [String: any KnownFields.Type] { [:] }
-    /// None by default.
+    /// By default, no field is a list of objects.
     package static var lists: [String: any KnownFields.Type] { [:] }
 }
 

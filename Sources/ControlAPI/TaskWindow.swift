@@ -89,7 +89,7 @@ package struct TaskWindowFilter<Item> {
         self.window = window
     }
 
-    /// Offers the next task; `ended` is `nil` unless it has finished at a known time.
+    /// Adds the next task; `ended` is `nil` unless it has finished at a known time.
     package mutating func add(_ item: Item, ended: WallTime?) {
         addedCount += 1
         if let since = window.since, let ended, ended < since { return }
@@ -98,7 +98,7 @@ package struct TaskWindowFilter<Item> {
         if let limit = window.limit, candidates.count >= 2 * limit { keepNewest(limit) }
     }
 
-    /// The items within the window in order of submission, and how many others were offered.
+    /// The items within the window in order of submission, and how many were left out.
     package mutating func finish() -> (items: [Item], omittedCount: Int) {
         if let limit = window.limit {
             keepNewest(limit)

@@ -38,7 +38,7 @@ package struct CronExpression: Hashable, Sendable {
         daysOfWeek = try CronField.dayOfWeek.parse(fields[4])
         needsBothDays = fields[2].first == "*" || fields[4].first == "*"
         isWildcard = fields[0].first == "*" || fields[1].first == "*"
-        // Check only that the date exists: it falls on every weekday in some year.
+        // Ignore the weekday: any date that exists falls on every weekday in some year.
         let earliestDay = daysOfMonth.trailingZeroBitCount
         let hasDate = (1...12).contains {
             months.has($0) && earliestDay <= CalendarMonth(year: 2000, number: $0).dayCount
@@ -144,7 +144,7 @@ package struct CronExpression: Hashable, Sendable {
         return (needsBothDays ? byWeekday & byDate : byWeekday | byDate).below(month.dayCount)
     }
 
-    /// The month of the minute after `time`, and how many of its matches come before that minute.
+    /// The month of the minute after `time`, and that month's number of matches before that minute.
     private func position(after time: LocalMinute) -> (month: CalendarMonth, passed: Int) {
         let following = Int(time.value.clamped(to: -1...LocalMinute.values.upperBound)) + 1
         let (day, rest) = following.quotientAndRemainder(dividingBy: LocalMinute.perDay)

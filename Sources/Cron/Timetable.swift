@@ -8,7 +8,7 @@ package struct Timetable: Sendable {
     private let zone: ZoneRules
     private let repeatsAfter: WallTime?
 
-    /// Makes a timetable; repeated hours run twice only after `repeatsAfter`.
+    /// Makes a timetable; after `repeatsAfter`, matches in an hour that clocks repeat run twice.
     package init(_ expression: CronExpression, in zone: ZoneRules, repeatsAfter: WallTime?) {
         self.expression = expression
         self.zone = zone
@@ -45,9 +45,9 @@ package struct Timetable: Sendable {
         return first.minute...last
     }
 
-    /// The last run due by `time` in the series that starts at `first`, or else `first`.
+    /// The last run from `first` on that is due by `time`; `first` if there is none.
     ///
-    /// A series is a sequence of runs that ends where a repeated hour begins or ends.
+    /// The search stops where an hour that clocks repeat begins or ends.
     package func lastInRow(from first: DueTime, at time: WallTime) -> DueTime {
         var last = zone.latestDue(at: time)
         if first.isRepeat {
@@ -64,7 +64,8 @@ package struct Timetable: Sendable {
         return DueTime(max(match, first.minute), isRepeat: first.isRepeat)
     }
 
-    /// The next due time after `minute` first occurs, ignoring repeats due by `time`.
+    /// The next due time after clocks first show `minute`; in a repeated hour, skips second runs
+    /// that are due by `time`.
     private func next(after minute: LocalMinute, repeatedAfter time: WallTime?) -> DueTime? {
         let match = expression.next(after: minute)
         if let repeatsAfter, let fold = zone.fold(containing: minute),

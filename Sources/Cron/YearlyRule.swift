@@ -29,7 +29,7 @@ struct YearlyRule {
         }
     }
 
-    /// Reads `,DATE[/TIME]`, and returns the local time of the change by year, in seconds.
+    /// Parses `,DATE[/TIME]` into a function from a year to its clock change, in local seconds.
     private mutating func change() throws(CronError) -> (Int) -> Int {
         let day = try date()
         let time = skip("/") ? try seconds() : 7_200

@@ -64,14 +64,15 @@ package struct ZoneRules: Hashable, Sendable {
         folds.first { $0.minutes.contains(minute) }
     }
 
-    /// The last minute of `fold` shown twice by `time`, or else the minute before `fold`.
+    /// The last minute of the repeated range `fold` that clocks have shown twice by `time`; the
+    /// minute before the range if there is none.
     func latestRepeat(in fold: Fold, at time: WallTime) -> LocalMinute {
         let before = LocalMinute(fold.minutes.lowerBound.value - 1)
         guard transitions[fold.index].at <= time else { return before }
         return latestDue(at: time, since: fold.index).clamped(to: before...fold.minutes.upperBound)
     }
 
-    /// Like `instant(of:)`, ignoring transitions before `first`.
+    /// When clocks first reach `minute`, ignoring the transitions before index `first`.
     private func instant(of minute: LocalMinute, since first: Int) -> WallTime {
         let clock = minute.value.clamped(to: LocalMinute.values) * 60_000
         var index = max(first, transitionIndex(at: clock - ZoneRules.offsetMillisecondsMax))
@@ -83,7 +84,7 @@ package struct ZoneRules: Hashable, Sendable {
         }
     }
 
-    /// Like `latestDue(at:)`, ignoring transitions before `first`.
+    /// The latest local time reached by `time`, ignoring the transitions before index `first`.
     private func latestDue(at time: WallTime, since first: Int) -> LocalMinute {
         let now = time.milliseconds.clamped(to: Int64.min / 2...Int64.max / 2)
         var index = transitionIndex(at: now)

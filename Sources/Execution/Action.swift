@@ -45,11 +45,11 @@ package enum Action: TargetAction {
     indirect case containerEnded(ContainerID, ContainerEvent)
     /// Keep the tail of this container's log on other nodes.
     case replicateLog(ContainerID)
-    /// An unleased container ended, which may unblock a new session or guard deadline.
+    /// A container without a lease ended; opening a session or extending the guard may now be safe.
     case unleasedContainerEnded
     /// Resume a frozen container if the lock allows it.
     case resumeIfHeld(ContainerID)
-    /// Open a new session, since the current one holds a forfeited claim.
+    /// Open a new session, since the current one holds a claim that this node has given up.
     case replaceSession
 
     // Actions for scheduling.

@@ -1,2 +1,2 @@
-// Re-exported: most files here use it, and so do signatures that other targets see.
+// Re-exported, since most files and exported signatures of this target use the module.
 @_exported public import OperatingSystem

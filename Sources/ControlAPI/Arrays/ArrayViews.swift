@@ -14,7 +14,7 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
     package var stopReason: String?
     /// For a retry, the earlier arrays whose successful results it reuses, oldest first.
     package var retryOf: [String]?
-    /// How many members of the original array are neither complete nor retried, if any.
+    /// For a retry, how many of the original array's members are neither complete nor retried.
     package var omittedMembers: Int?
 
     enum CodingKeys: String, CodingKey {
@@ -42,7 +42,7 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
     package var endedCount: Int { RunState.finished.reduce(0) { $0 &+ counts[$1] } }
 }
 
-/// A member's place in its array.
+/// An array member's place in its array.
 package struct MemberView: Codable, Hashable, Sendable {
     /// The array's ID.
     package var array: String
@@ -50,7 +50,7 @@ package struct MemberView: Codable, Hashable, Sendable {
     package var index: UInt32
     /// The number of its chunk, from 0.
     package var chunk: Int
-    /// The member's entry; absent if the array has none, or no reachable node stores it.
+    /// The array member's input text; absent if it has none, or no reachable node stores it.
     package var entry: String?
 
     /// Makes a view.
@@ -62,7 +62,7 @@ package struct MemberView: Codable, Hashable, Sendable {
     }
 }
 
-/// How a member ended, in the log of an array.
+/// How an array member ended, as reported in the array's log stream.
 package struct MemberEndView: Codable, Hashable, Sendable {
     /// `complete`, `failed`, `canceled` or `lost`.
     package var state: RunState
@@ -70,7 +70,7 @@ package struct MemberEndView: Codable, Hashable, Sendable {
     package var exitCode: Int32?
     /// Details on why the member ended, if any.
     package var reason: String
-    /// `reason` in machine-readable form; absent if it is empty, or before 0.5.0.
+    /// `reason` in machine-readable form; absent if `reason` is empty, and before 0.5.0.
     package var causes: [TaskCause]?
 
     enum CodingKeys: String, CodingKey {
@@ -131,7 +131,7 @@ package struct ChunkView: Codable, Hashable, Sendable {
 package struct ChunkFrame: Codable, Hashable, Sendable {
     /// A chunk that has ended.
     package var chunk: ChunkView?
-    /// The array's counts.
+    /// How many of the array's members are in each state.
     package var progress: ArrayProgressView?
     /// What the array waits for; sent with `progress`.
     package var waitsFor: String?

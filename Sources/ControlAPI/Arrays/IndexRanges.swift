@@ -16,7 +16,7 @@ package struct IndexRanges: Hashable, Sendable {
     /// The number after `%`: how many chunks may run at once.
     package var parallelMax: Int?
 
-    /// The most merge steps; only interleaved ranges need more than one each.
+    /// The step limit for merging the ranges; a range takes one step unless ranges interleave.
     private static let mergeStepsMax = 1 << 22
     private static let forms = "use INDEX, FIRST-LAST or FIRST-LAST:STEP, separated by commas"
 

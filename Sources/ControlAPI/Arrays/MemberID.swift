@@ -22,6 +22,6 @@ package struct MemberID: Hashable, Sendable, CustomStringConvertible {
         self.init(array: parts[0], index: index)
     }
 
-    /// The form that routes and commands take.
+    /// The ID as `ARRAY_INDEX`, the form that API routes and commands accept.
     package var description: String { "\(array)_\(index)" }
 }

@@ -6,13 +6,13 @@ package struct MemberMapView: Codable, Hashable, Sendable {
     package let from: Int
     /// The position after the last member covered.
     package let to: Int
-    /// How many members a cell has; the last one may have fewer.
+    /// How many array members each cell (group) covers; the last cell may cover fewer.
     package let cellSize: Int
-    /// The lowest index in each cell.
+    /// The lowest index in each cell (group) of array members.
     package let first: [UInt32]
-    /// The highest index in each cell.
+    /// The highest index in each cell (group) of array members.
     package let last: [UInt32]
-    /// For each state that occurs, how many members of each cell are in it.
+    /// For each state that occurs, the count of array members in that state, per cell (group).
     package let counts: [String: [Int]]
 
     enum CodingKeys: String, CodingKey {

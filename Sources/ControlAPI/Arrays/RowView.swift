@@ -2,9 +2,9 @@
 package struct RowView: Codable, Hashable, Sendable {
     /// The member's index; absent for a task.
     package var index: UInt32?
-    /// The member's values, in the order of its grid's names.
+    /// The array member's `--grid` values, in the order of the grid's parameter names.
     package var values: [String]?
-    /// The member's entry; absent if the array has none, or no reachable node stores it.
+    /// The array member's input text; absent if it has none, or no reachable node stores it.
     package var entry: String?
     /// The state.
     package var state: RunState
@@ -12,7 +12,7 @@ package struct RowView: Codable, Hashable, Sendable {
     package var exitCode: Int32?
     /// How long the last attempt ran, or has run so far.
     package var seconds: Double?
-    /// Peak memory in bytes, once it has ended; absent for a member that shares its chunk.
+    /// Peak memory in bytes, once the run has ended; absent in a chunk of several array members.
     package var memoryPeak: UInt64?
     /// The last line of output that is not blank, as a terminal would show it.
     package var lastLine: String?

@@ -29,7 +29,7 @@ extension TaskView {
         AttemptFact.limitsUnenforced.separated(from: reason, exitCode: exitCode)
     }
 
-    /// Whether the task has this cause, whatever the node's release.
+    /// Whether `cause` applies to the task; also works with replies from older nodes.
     package func has(_ cause: TaskCause) -> Bool {
         (causes ?? TaskCause.all(in: reason, exitCode: exitCode, waitsFor: waitsFor) ?? [])
             .contains(cause)

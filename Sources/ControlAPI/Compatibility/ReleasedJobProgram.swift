@@ -2,9 +2,9 @@ import EmbeddedFiles
 
 /// The shell program with which release 0.3.0 runs a Slurm job: `Sources/Compatibility/SlurmJob`.
 ///
-/// It is frozen, and is sent only while a member lacks the client's supervisor.
+/// It never changes, and is sent only while some node lacks the client's supervisor.
 package enum ReleasedJobProgram {
-    /// The program without comments and indentation, since every job's spec holds it.
+    /// The program's text, stripped of comments and indentation to keep each job's spec small.
     package static func text(hasSeveralNodes: Bool) -> String {
         let files = (hasSeveralNodes ? [magpie_slurm_nodes()] : []) + [magpie_slurm_job()]
         return files.flatMap { UnsafeBufferPointer(start: $0.bytes, count: $0.count) }

@@ -27,7 +27,7 @@ package enum HostRequest: Codable, Sendable {
     case delete
     /// Describes a node that runs as root, as far as is possible without sudo.
     case observe
-    /// Connects to these addresses.
+    /// Tests whether this host can connect to these addresses.
     case dial([String])
     /// Evicts the members that this node has replaced on its host.
     case evictPredecessors
@@ -39,7 +39,7 @@ package enum HostEntry: Codable, Equatable, Sendable {
     case found
     /// Joins through a member.
     case join(seed: String, token: String)
-    /// Restarts as a member; with `needsQuorum`, the start must also reach the lock.
+    /// Restarts an existing node; with `needsQuorum`, it must also reach the lock's quorum.
     case resume(needsQuorum: Bool)
 }
 
@@ -70,7 +70,7 @@ package struct HostReport: Codable, Sendable {
     package var dataDirectory = ""
     /// The machine's hostname.
     package var hostName = ""
-    /// The hosts (or directories) of other nodes whose data is visible here in a shared home.
+    /// The other nodes whose data is visible here, as in a shared home, by host or directory.
     package var otherNodes: [String] = []
     /// The newest build that has opened the data.
     package var build: BuildStamp?
@@ -78,7 +78,7 @@ package struct HostReport: Codable, Sendable {
     package var isRunning = false
     /// Whether `client cluster up` has set the node up.
     package var isManaged = false
-    /// Whether the node runs the agent's build, under the host's best service manager.
+    /// Whether the node runs the same build as `daemon host`, under the preferred service manager.
     package var isCurrent = false
     /// The requested options that differ from the current ones.
     package var changes: HostOptions = [:]
@@ -126,7 +126,7 @@ package enum HostLine {
         String(decoding: try JSONEncoder().encode(value), as: UTF8.self)
     }
 
-    /// `nil` if the line is not a `Value`.
+    /// Decodes a JSON line; `nil` if it is not a `Value`.
     package static func decode<Value: Decodable>(_ line: String) -> Value? {
         try? JSONDecoder().decode(Value.self, from: Data(line.utf8))
     }

@@ -14,7 +14,7 @@ package struct AddScheduleRequest: Codable, Hashable, Sendable {
     package var deadlineSeconds: Double?
     /// What each run does; its name is the schedule's.
     package var spec: SpecView
-    /// How many disks must hold the schedule, as in a submission.
+    /// How many disks must store the schedule before the reply: a number, or `majority`.
     package var ack: String?
 
     /// The accepted deadlines; the minimum allows for clock skew between nodes.
@@ -32,7 +32,7 @@ package struct AddScheduleRequest: Codable, Hashable, Sendable {
         self.spec = spec
     }
 
-    /// The times and policies; the node checks the expression and the zone.
+    /// Converts the request's timing and policies; the node validates `cron` and the zone later.
     package func schedule() throws(InvalidInput) -> ScheduleSpec {
         let policies = ScheduleSpec.Overlap.allCases
         guard let policy = policies.first(where: { $0.text == overlap ?? "forbid" }) else {

@@ -28,7 +28,7 @@ package struct ScheduleView: Codable, Hashable, Sendable {
     package var lastRun: ScheduleRunView?
     /// The IDs of the runs that have not ended.
     package var openRuns: [String] = []
-    /// Why no run can start now, apart from a pause.
+    /// Why no run can start now; a pause of the schedule is not reported here.
     package var waitsFor: String?
     /// What each run does; only in single-schedule replies.
     package var spec: SpecView?
@@ -80,7 +80,7 @@ package struct AddScheduleReply: Codable, Hashable, Sendable {
     package var schedule: ScheduleView
     /// How many disks hold the schedule.
     package var copies: Int
-    /// What the user should know, as for a submission.
+    /// A warning for the user, such as too few copies or no quorum.
     package var notice: String?
 
     /// Makes a reply.

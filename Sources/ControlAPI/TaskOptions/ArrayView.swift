@@ -2,9 +2,9 @@ package import Model
 
 /// A task's array options in the API.
 package struct ArrayView: Codable, Hashable, Sendable {
-    /// The members, as `IndexRanges` reads them.
+    /// The array members' indices, in the syntax of `IndexRanges`, such as `1-100:2,7`.
     package var indices: String
-    /// One text per member; the digest is required in requests and omitted in replies.
+    /// The tree with each array member's input text; only requests have, and need, its digest.
     package var entries: TreeView?
     /// How many members run in one container, one after another.
     package var chunk: Int?
@@ -127,7 +127,7 @@ extension SpecView {
                 + "{NAME} in the command and the variables, and is in the variable NAME."),
     ]
 
-    /// The combinations of `grid`.
+    /// Validates the `grid` option, and parses it into its parameter combinations.
     package func checkedGrid() throws(InvalidInput) -> Grid {
         do { return try Grid(grid ?? []) } catch { throw InvalidInput(field: "grid", error.cause) }
     }

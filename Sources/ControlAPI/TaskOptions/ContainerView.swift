@@ -14,7 +14,7 @@ package struct ContainerView: Hashable, Sendable {
     package var stopSignal: String?
     /// `none`, `outbound` or `host`.
     package var network: String?
-    /// `PATH[:size=SIZE]`.
+    /// The tmpfs mounts, each as `PATH[:size=SIZE]`.
     package var tmpfs: [String]?
     /// Whether the task runs in a private user namespace.
     package var userns: Bool?
@@ -24,7 +24,7 @@ package struct ContainerView: Hashable, Sendable {
     package var capDrop: [String]?
     /// Capabilities to add, or `ALL`.
     package var capAdd: [String]?
-    /// `NAME=SOFT[:HARD]`.
+    /// The process resource limits, each as `NAME=SOFT[:HARD]`.
     package var ulimits: [String]?
     /// Bytes of shared memory.
     package var shmSize: UInt64?
@@ -32,7 +32,7 @@ package struct ContainerView: Hashable, Sendable {
     package var disk: UInt64?
     /// Whether the task may run where a limit cannot be enforced.
     package var bestEffort: Bool?
-    /// Whether the task has the client, and may use the API as its submitter.
+    /// Whether the container gets the `client` program, and may use the API as its submitter.
     package var withClient: Bool?
 
     static let options: [TaskOption] = [
@@ -109,7 +109,7 @@ package struct ContainerView: Hashable, Sendable {
 // MARK: Types that only these options use
 
 extension OptionType<String, String> {
-    /// `USER[:GROUP]`, as also in `ExecRequest`.
+    /// The option type for `USER[:GROUP]`, which `ExecRequest` uses too.
     static let user = text.requiring(
         { text in
             let parts = text.split(separator: ":", omittingEmptySubsequences: false)
@@ -156,7 +156,7 @@ extension OptionType<[String], [String]> {
         .accepting(
             "items", #"{"type": "string", "maxLength": \#(ContainerOptions.textSizeBytesMax)}"#)
 
-    /// Full names, sorted and without duplicates, or `ALL` alone.
+    /// A list of capabilities, normalised to sorted, unique full names, or to `ALL` alone.
     fileprivate static let capabilities: Self = list(of: .capability).converted(
         read: { (texts) throws(InvalidInput) in
             var names: Set<String> = []

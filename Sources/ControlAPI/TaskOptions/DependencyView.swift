@@ -1,6 +1,6 @@
 package import Model
 
-/// A task or array that must end first, as the API takes and shows it.
+/// A dependency on a parent task or array, as the API takes and shows it.
 package struct DependencyView: Codable, Hashable, Sendable {
     /// The parent's ID; in a request, also a unique prefix or suffix.
     package var task: String

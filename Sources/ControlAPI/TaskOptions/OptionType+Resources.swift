@@ -89,7 +89,7 @@ extension TaskSpec {
         set { resources.counts[ResourceCounts.gpu] = newValue }
     }
 
-    /// The value of `resources`; setting it can add GPUs, but reading omits them.
+    /// The named resources other than GPUs; the setter also accepts a GPU count.
     var otherCounts: ResourceCounts {
         get { resources.counts.left(after: ResourceCounts([ResourceCounts.gpu: .max])) }
         set {

@@ -4,7 +4,7 @@ import Foundation
 ///
 /// These functions enforce nothing. `RequestSchemaTests` checks that they agree with `read`.
 extension OptionType {
-    /// The members of the JSON schema for requests.
+    /// The key-value pairs of the option's JSON schema for requests.
     var requestSchema: [String] { stricterSchema ?? schema }
 
     /// Adds a bound to the response and request schemas.

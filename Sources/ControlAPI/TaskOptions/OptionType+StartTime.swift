@@ -1,7 +1,7 @@
 import Model
 
 extension OptionType<String, WallTime> {
-    /// RFC 3339 only, since the node does not know the user's time zone; the client converts other forms.
+    /// A start time in RFC 3339; the client, which knows the user's zone, converts other forms.
     static let startTime = parsed(
         { (text) throws(InvalidInput) in
             guard let time = WrittenTime(text)?.absolute else {

@@ -4,7 +4,7 @@ import Model
 ///
 /// A value has three forms: words on the command line, `JSON` in `SpecView`, and `Value` in `TaskSpec`.
 struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
-    /// The members of the type's JSON schema, as JSON text.
+    /// The key-value pairs of the type's JSON schema, as JSON text.
     var schema: [String]
     /// The request schema, if it differs from `schema`.
     var stricterSchema: [String]?

@@ -1,11 +1,11 @@
 package import Model
 
-/// The options for resources, time and placement that a retry has in place of its original's.
+/// The resource, time and placement options that a retry overrides.
 package struct RetryChanges: Hashable, Sendable {
-    /// Holds the options; all that `fieldNames` does not list are ignored.
+    /// The overriding options; any that `fieldNames` does not list are ignored.
     package var view = SpecView(command: [])
 
-    /// The accepted JSON keys, which are those of a task.
+    /// The accepted JSON keys, spelled as in a task's spec.
     package static let fieldNames: Set<String> = [
         "cpus", "memory", "pids", "gpus", "resources", "disk", "shm_size", "constraints",
         "priority",

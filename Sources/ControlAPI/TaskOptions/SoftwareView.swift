@@ -50,7 +50,7 @@ package struct SoftwareView: Codable, Hashable, Sendable {
         systemFiles = software.systemFiles.isEmpty ? nil : software.systemFiles
     }
 
-    /// Whether a folder or link may have this normalised path.
+    /// Whether an installed folder or link may be placed at this normalised container path.
     package static func isFree(_ path: String) -> Bool {
         !essentialPlaces.contains(path) && !kernelFolders.contains(where: path.lies(in:))
     }

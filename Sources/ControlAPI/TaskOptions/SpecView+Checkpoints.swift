@@ -2,7 +2,7 @@ import Model
 
 /// The options that let a task keep its progress.
 extension SpecView {
-    /// Order matters: `checkpoint` creates the value, and later options modify it.
+    /// The checkpoint options; `checkpoint` is first, since the others modify its value.
     static let checkpointOptions: [TaskOption] = [
         TaskOption(
             "checkpoint", .init("checkpoint", value: "dir"),

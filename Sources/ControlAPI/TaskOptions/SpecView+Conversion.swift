@@ -45,7 +45,7 @@ extension SpecView {
 
     /// Unsets the limits in `unnamedLimits` that still have their default value.
     ///
-    /// So a limit that a user edited in a view from the API is kept.
+    /// A listed limit with another value was edited by the user, and is kept.
     private func withoutDefaultLimits() -> SpecView {
         let listed = unnamedLimits ?? []
         let defaults = Resources.defaultRequest

@@ -14,7 +14,7 @@ extension SpecView {
                 + "it has. It also gets /work.")
     ]
 
-    /// Checks that the data sets hide nothing else of the task.
+    /// Checks the data set mounts, which must not hide the task's other mounts.
     func checkData(in spec: TaskSpec) throws(InvalidInput) {
         guard spec.data.count <= DataMount.countMax else {
             throw InvalidInput(field: "data", "a task may have \(DataMount.countMax) data sets")

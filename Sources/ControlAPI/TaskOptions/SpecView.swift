@@ -30,13 +30,13 @@ package struct SpecView: Hashable, Sendable {
     package var environment: [String]?
     /// The working directory.
     package var workdir: String?
-    /// `HOST:CONTAINER[:ro]`.
+    /// The volume mounts, each as `HOST:CONTAINER[:ro]`.
     package var volumes: [String]?
     /// `never`, `on-node-loss`, `on-failure[:N]` or `always`.
     package var restart: String?
     /// The limit on attempts, however they end.
     package var maxAttempts: UInt32?
-    /// `pause`, `rerun` or `wait`.
+    /// What happens to the task if its node is cut off: `pause`, `rerun` or `wait`.
     package var onPartition: String?
     /// The most seconds to wait for a paused attempt.
     package var patienceSeconds: Double?
@@ -50,17 +50,17 @@ package struct SpecView: Hashable, Sendable {
     package var constraints: [String]?
     /// The task's inputs in `/work`, and which outputs are kept.
     package var files: FilesView?
-    /// The paths of the submitter's folder that was sent as `/work`.
+    /// The paths by which the submitter's machine knows the folder that was sent as `/work`.
     package var localPaths: [String]?
     /// The submitter's home folder.
     package var localHome: String?
-    /// Whether the task has its project at the first of `localPaths`, and `localHome` as its home.
+    /// Whether `/work` is also mounted at `localPaths[0]`, and `localHome` is the task's home.
     package var atHome: Bool?
-    /// The paths below `localHome` that are part of the run.
+    /// The paths, relative to `localHome`, that count among the task's inputs and outputs.
     package var homePaths: [String]?
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
-    /// The generation of the lasting `~/.cache`; absent for none.
+    /// If set, `~/.cache` is kept on the node for later tasks; a higher number starts it empty.
     package var cacheGeneration: UInt32?
     /// The `environment` entries that the client added itself.
     package var localVariables: [String]?
@@ -74,9 +74,9 @@ package struct SpecView: Hashable, Sendable {
     package var localChanges: Bool?
     /// Whether inputs that the task deletes are also removed from `localFolder`.
     package var delete: Bool?
-    /// Whether each argument that is exactly `{}` becomes a member's index.
+    /// Whether each argument that is exactly `{}` is replaced by the array member's index.
     package var indexArgument: Bool?
-    /// Whether `{}` is also replaced inside words.
+    /// Whether an array's placeholder `{}` is also replaced inside longer arguments.
     package var replaceInWords: Bool?
     /// The `NAME=VALUES` lists; an array runs each combination.
     package var grid: [String]?
@@ -84,7 +84,7 @@ package struct SpecView: Hashable, Sendable {
     package var checkpoint: String?
     /// Additional checkpoint folders.
     package var moreCheckpoints: [String]?
-    /// Whether live sync stores the rest of `/work` too, file by file.
+    /// Whether live sync stores changes in all of `/work`, not only in checkpoint folders.
     package var desk: Bool?
     /// Seconds between two checkpoints.
     package var checkpointEverySeconds: Double?
@@ -296,7 +296,7 @@ extension OptionType<[String], [String]> {
 }
 
 extension OptionType<TerminalView, TerminalSize> {
-    /// The flag gives 24 rows by 80 columns; a client at a terminal uses its real size.
+    /// A terminal size: 24 by 80 from the flag, unless the client has a real terminal's size.
     fileprivate static let terminal = Self(
         schema: [##""$ref": "#/components/schemas/Terminal""##],
         parse: { _ in TerminalView(rows: 24, columns: 80) }, format: { _ in [[]] },

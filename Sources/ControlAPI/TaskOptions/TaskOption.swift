@@ -120,10 +120,10 @@ package struct TaskOption: Sendable {
         return option
     }
 
-    /// The option as a member of `properties` in a JSON schema.
+    /// The option's entry in the `properties` of a JSON schema.
     var schemaProperty: String { property(schemaMembers) }
 
-    /// Like `schemaProperty`, for requests, where `null` counts as absent.
+    /// The option's entry in a request schema's `properties`; it allows `null`, meaning absent.
     var requestProperty: String {
         property([#""anyOf": [{\#(requestMembers.joined(separator: ", "))}, {"type": "null"}]"#])
     }

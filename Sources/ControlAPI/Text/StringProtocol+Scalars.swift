@@ -19,7 +19,7 @@ extension StringProtocol {
     /// Whether the text is `KEY=VALUE` with a nonempty key.
     package var isAssignment: Bool { unicodeScalars.dropFirst().contains("=") }
 
-    /// Whether it starts with `/`.
+    /// Whether the text starts with `/`.
     package var isAbsolutePath: Bool { unicodeScalars.first == "/" }
 
     /// Whether this path is `folder` or below it; both must be normalised.

@@ -8,7 +8,7 @@ package enum TerminalText {
         replacing(in: text, where: isUnsafe, with: escape)
     }
 
-    /// Like `escaped`, but keeps line feeds.
+    /// The text with control characters escaped, except for line feeds.
     package static func escapedLines(_ text: String) -> String {
         replacing(in: text, where: { $0 != "\n" && isUnsafe($0) }, with: escape)
     }

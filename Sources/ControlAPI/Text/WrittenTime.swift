@@ -29,10 +29,10 @@ struct WrittenTime {
         guard timeOfDay != nil, offset != nil || zone.isEmpty else { return nil }
     }
 
-    /// The zone-independent instant; `nil` without a time of day and an offset.
+    /// The instant that was written; `nil` unless the text had a time of day and a UTC offset.
     var absolute: WallTime? { offset == nil ? nil : times(in: .utc).first }
 
-    /// The possible instants, earliest first; `zone` applies only without an offset.
+    /// The instants that the text can mean, earliest first; `zone` applies if it has no offset.
     func times(in zone: ClockZone) -> [WallTime] {
         guard let timeOfDay else { return [zone.start(ofDayAt: midnight)] }
         guard let offset else { return zone.times(showing: midnight + timeOfDay) }

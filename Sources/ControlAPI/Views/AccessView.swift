@@ -82,7 +82,7 @@ package struct AccessView: Codable, Hashable, Sendable {
     package var sharedDirs: [String]?
     /// Whether the node allows host networking; `nil` from an older node.
     package var hostNetwork: Bool?
-    /// Whether every member supports `--with-client`; `nil` from an older node.
+    /// Whether every node supports `--with-client`; `nil` from an older node.
     package var withClient: Bool?
 
     enum CodingKeys: String, CodingKey {

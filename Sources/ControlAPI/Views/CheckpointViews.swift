@@ -10,13 +10,15 @@ package struct CheckpointView: Codable, Hashable, Sendable {
     package var final: Bool
     /// The checkpoint's age; only in single-task replies.
     package var ageSeconds: Double?
-    /// The name that `cp` and `retry` take; this and later fields are absent before 0.4.0.
+    /// The checkpoint's name for `client cp` and `client retry`; nodes before 0.4.0 omit this field
+    /// and the following ones.
     package var name: String?
     /// All checkpoint folders; `.` stands for the changes in all of `/work`.
     package var folders: [String]?
-    /// The fencing token of the attempt that saved it, which may be a retried task's.
+    /// The fencing token of the attempt that saved the checkpoint; in a retry, that attempt may
+    /// belong to the original task.
     package var token: String?
-    /// Why attempts do not resume from it, if so: `interrupted` or `unfetched`.
+    /// Set if attempts do not resume from this checkpoint: `interrupted` or `unfetched`.
     package var cause: String?
     /// `cause`, human-readable.
     package var message: String?

@@ -31,7 +31,7 @@ package struct OverviewView: Codable, Hashable, Sendable {
     package var members: [String: Int]
     /// How many single tasks and array members wait.
     package var queued: Int
-    /// How many tasks and members are claimed or running.
+    /// How many tasks and array members are claimed or running.
     package var running: Int
     /// The nodes by name, with their measured use.
     package var nodes: [NodeView]

@@ -4,7 +4,7 @@ package struct DataView: Codable, Hashable, Sendable {
     package var name: String
     /// The start of the tree's digest.
     package var version: String
-    /// `current`, `replaced`, or `displaced` if the `put` that replaced it did not know of it.
+    /// `current`, `replaced`, or `displaced` (replaced by a `put` unaware of this version).
     package var state: String
     /// The files.
     package var tree: TreeView
@@ -14,7 +14,7 @@ package struct DataView: Codable, Hashable, Sendable {
     package var created: String
     /// Until when a version that is not current is kept, as RFC 3339.
     package var keptUntil: String?
-    /// The names of the reachable nodes that store it.
+    /// The names of the reachable nodes that store this version.
     package var nodes: [String]
 
     enum CodingKeys: String, CodingKey {

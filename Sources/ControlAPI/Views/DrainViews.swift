@@ -80,11 +80,11 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     package var secondsLeft: Double?
     /// How many tasks run on the node.
     package var running = 0
-    /// Some tasks that run on past the deadline: they cannot rerun, or are `unsaved`.
+    /// Some of the tasks that the deadline will not stop: they cannot rerun, or are `unsaved`.
     package var unmovable: [String] = []
     /// The unmovable tasks whose checkpoints would be lost, if any.
     package var unsaved: [Unsaved]?
-    /// Whether checkpointing the `unsaved` tasks has been failing for too long.
+    /// Whether checkpoints of the tasks that block the drain have been failing for too long.
     package var stalled: Bool?
     /// What the drain waits for: `tasks`, `results`, `quorum`, `files`, `task_table`, `leadership`
     /// or `gossip`.

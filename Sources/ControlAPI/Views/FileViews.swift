@@ -91,7 +91,7 @@ package struct KeptFilesView: Codable, Hashable, Sendable {
 package struct RemarkView: Codable, Hashable, Sendable {
     /// The raw value of an `OutputRemark.Cause`.
     package var cause: String
-    /// What happened and what to do; for an array, starts with the affected members.
+    /// What happened and what to do; for an array, starts with the affected array members.
     package var message: String
 
     /// Makes a view.
@@ -121,7 +121,7 @@ package struct BlobList: Codable, Hashable, Sendable {
 
 /// The body of `POST /v1/trees/{id}/copies`.
 package struct TreeCopyRequest: Codable, Hashable, Sendable {
-    /// How many nodes must store the tree, as in a submission.
+    /// How many nodes must store the tree before the request ends: a number, or `majority`.
     package var ack: String?
 
     /// Makes a request.
@@ -151,11 +151,11 @@ package struct TreeCopyProgress: Codable, Hashable, Sendable {
 package struct SnapshotRequest: Codable, Hashable, Sendable {
     /// A file or folder, relative to `/work`; absent for the task's outputs so far.
     package var path: String?
-    /// The number of an ended attempt whose kept files are wanted.
+    /// The number of an ended attempt whose kept folder is to be read.
     package var attempt: Int?
-    /// Whether this is one of many requests for the outputs so far; `path` then only narrows those.
+    /// Whether the client polls a running task's outputs; `path` then filters those outputs.
     package var follow: Bool?
-    /// Whether the files that were sent with the task are wanted instead.
+    /// Whether to return the task's input files instead of its outputs.
     package var inputs: Bool?
 
     /// Makes a request.

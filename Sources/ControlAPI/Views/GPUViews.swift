@@ -49,6 +49,6 @@ package struct GPUUsageView: Codable, Hashable, Sendable {
         )
     }
 
-    /// Such as `GPU 0` or `GPUs 0,1`.
+    /// The GPUs' names for display, such as `GPU 0` or `GPUs 0,1`.
     package var text: String { "GPU\(names.count == 1 ? "" : "s") \(names.joined(separator: ","))" }
 }

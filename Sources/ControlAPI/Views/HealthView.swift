@@ -1,6 +1,6 @@
 /// The cluster's health, as one node sees it.
 package struct HealthView: Codable, Hashable, Sendable {
-    /// Whether no finding is a failure.
+    /// Whether none of the `findings` has the severity `failure`.
     package var healthy: Bool
     /// Whether the lock can grant claims, and a node takes tasks.
     package var canStartWork: Bool
@@ -16,7 +16,7 @@ package struct HealthView: Codable, Hashable, Sendable {
     package var alive = 0
     /// How many live nodes accept tasks.
     package var accepting = 0
-    /// How many accepting nodes are too old to report faults; absent from older nodes.
+    /// How many task-accepting nodes are too old to report faults; absent from older nodes.
     package var unconfirmed: Int?
     /// How many nodes vote in the lock.
     package var voters = 0

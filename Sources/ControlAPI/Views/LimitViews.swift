@@ -58,7 +58,7 @@ package struct LimitAmounts: KnownFields, Hashable {
 package struct LimitRequest: KnownFields, Hashable {
     /// Whose limits change.
     package var submitter: String?
-    /// Whether the default changes instead.
+    /// Whether the request changes the default limits instead of one submitter's.
     package var isDefault: Bool?
     /// The new limits.
     package var limits: LimitAmounts?
@@ -72,7 +72,7 @@ package struct LimitRequest: KnownFields, Hashable {
     /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["limits": LimitAmounts.self] }
 
-    /// Makes a request that changes nothing yet; without a submitter, for the default.
+    /// Makes an empty request for a submitter's limits, or for the defaults if `nil`.
     package init(submitter: String?) {
         self.submitter = submitter
         isDefault = submitter == nil ? true : nil

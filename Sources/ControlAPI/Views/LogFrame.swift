@@ -20,11 +20,11 @@ package struct LogFrame: Codable, Hashable, Sendable {
     package var isNewAttempt: Bool?
     /// Whether the output selected by `until`, `tail` or `attempt` is complete; last frame only.
     package var isPast: Bool?
-    /// The index of the member that the frame is about, in the log of an array.
+    /// In an array's log, the index of the array member that the frame is about.
     package var member: UInt32?
     /// How `member` ended; sent after all its output.
     package var memberEnd: MemberEndView?
-    /// The number of a chunk, once all its members were sent.
+    /// The number of the chunk whose output is complete with this frame.
     package var chunkEnd: Int?
     /// The rank whose output it is, if the task runs on several nodes.
     package var rank: Int?

@@ -6,7 +6,7 @@ package struct RankView: Codable, Hashable, Sendable {
     package var state: RunState
     /// The rank's node, once assigned.
     package var node: String?
-    /// The exit code; rank 0 has the whole attempt's.
+    /// The rank's exit code; for rank 0, that of the whole attempt.
     package var exitCode: Int32?
     /// When the program started.
     package var started: String?

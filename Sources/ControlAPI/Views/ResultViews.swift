@@ -1,8 +1,8 @@
-/// The status of a task's results: its outputs, and its last checkpoint unless it completed.
+/// The status of a task's results: its outputs and, if it did not complete, its last checkpoint.
 package struct ResultsView: Codable, Hashable, Sendable {
     /// The most urgent state of any result: unfetched, removed, outdated, discarded, then fetched.
     package var state: ResultState
-    /// All results; each chunk and each rank has its own.
+    /// The totals over all results; each chunk's and each rank's count separately.
     package var total: Amount
     /// The results that are neither fetched nor removed.
     package var unfetched: Amount
@@ -14,7 +14,7 @@ package struct ResultsView: Codable, Hashable, Sendable {
     package var earlier: [KeptFilesView]?
     /// The nodes that have not yet reported which files the task left on them.
     package var unreported: [String]?
-    /// The earlier attempt whose files are the result, if it completed but the task did not.
+    /// An earlier attempt that completed although the task did not; its files are the result.
     package var completeAttempt: Int?
 
     enum CodingKeys: String, CodingKey {
@@ -62,7 +62,7 @@ package struct ResultsView: Codable, Hashable, Sendable {
         }
     }
 
-    /// Whether the owner may still try to fetch a result.
+    /// Whether the owner may still expect a result: one is unfetched, or was removed unfetched.
     package var isAwaited: Bool { state == .unfetched || state == .removed }
 
     /// Makes a view.

@@ -26,10 +26,10 @@ extension OpenEnum {
     package var description: String { name }
 }
 
-/// The state of a task, or of one of its attempts, members, ranks or scheduled runs.
+/// The state of a task, attempt, array member, rank or scheduled run.
 package enum RunState: OpenEnum {
     case queued, claimed, running, complete, failed, canceled, lost
-    /// Not task states: attempts use `starting`, scheduled runs `skipped`, ranks the rest.
+    /// `starting` is only for attempts, `skipped` for scheduled runs, and the others for ranks.
     case starting, skipped, waiting, ready, stopped
     case unknown(String)
 

@@ -2,7 +2,7 @@
 package struct RetryRequest: Codable, Hashable, Sendable {
     /// An optional client-chosen ID (UUIDv7) for the new task, which makes resending safe.
     package var id: String?
-    /// How many disks must hold the new task, as in a submission.
+    /// How many disks must store the new task before the reply: a number, or `majority`.
     package var ack: String?
     /// Whether to ignore the original task's checkpoints.
     package var fresh: Bool?

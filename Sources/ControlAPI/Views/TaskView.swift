@@ -32,14 +32,14 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var causes: [TaskCause]?
     /// Resource usage, once the task ends.
     package var usage: UsageView?
-    /// The GPUs of its newest attempt.
+    /// The GPUs of the task's newest attempt.
     package var gpus: GPUUsageView?
     /// Whether the task has ended, but the lock has not confirmed it yet.
     package var unconfirmed: Bool
     /// Whether a user asked to cancel.
     package var cancelRequested: Bool
 
-    /// Its attempts, oldest first.
+    /// The task's attempts, oldest first.
     package var attempts: [AttemptView]
     /// What an unfinished task waits for, such as a quorum; absent for normal queueing.
     package var waitsFor: String?
@@ -59,7 +59,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var spec: SpecView?
     /// The stored outputs, once the task ends.
     package var outputs: OutputsView?
-    /// When retention expires, once the end is confirmed; absent from an older node.
+    /// When the ended task's retention expires; absent while unconfirmed, or from an older node.
     package var keptUntil: String?
     /// Whether the results were fetched; absent without results.
     package var results: ResultsView?
@@ -69,7 +69,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var ranks: [RankView]?
     /// The dependencies' status; only in single-task replies.
     package var dependencies: [DependencyStatusView]?
-    /// Its place in an array, if it is a member.
+    /// The task's place in its array, if it is an array member.
     package var member: MemberView?
     /// The submitter; `nil` for tasks from an earlier version.
     package var submitter: String?
@@ -79,9 +79,9 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var priority: Int32?
     /// The schedule's ID, if the task is a scheduled run.
     package var schedule: String?
-    /// Its newest checkpoint; absent from lists.
+    /// The task's newest checkpoint; absent from task lists.
     package var checkpoint: CheckpointView?
-    /// Why its latest checkpoint was not stored; absent from lists.
+    /// Why the task's latest checkpoint was not stored; absent from task lists.
     package var checkpointWarning: CheckpointWarningView?
     /// The checkpoint before the newest; absent from lists.
     package var previousCheckpoint: CheckpointView?
@@ -186,7 +186,7 @@ package struct TaskView: Codable, Hashable, Sendable {
 package struct AttemptView: Codable, Hashable, Sendable {
     /// The attempt number, from 1; an attempt that never ran repeats the previous number.
     package var attempt: Int
-    /// Its fencing token.
+    /// The attempt's fencing token.
     package var token: String
     /// The name of the claiming node.
     package var node: String

@@ -29,13 +29,13 @@ package struct SubmitterUsage: Codable, Hashable, Sendable {
     package var submitter: String?
     /// How many tasks and members of arrays are in each state.
     package var tasks: [String: Int] = [:]
-    /// Like `reservedCoreHours`, but a task without a CPU limit counts its CPU time if greater.
+    /// Reserved cores times run time; a task without a CPU limit counts its CPU time if greater.
     package var coreHours = 0.0
     /// Reserved cores times run time.
     package var reservedCoreHours = 0.0
     /// The measured CPU time of attempts that have ended.
     package var cpuHours = 0.0
-    /// Like `reservedMemoryGiBHours`, but a task without a memory limit counts its peak if greater.
+    /// Reserved memory times run time; a task without a memory limit counts its peak if greater.
     package var memoryGiBHours = 0.0
     /// Reserved memory times run time.
     package var reservedMemoryGiBHours = 0.0
@@ -43,7 +43,7 @@ package struct SubmitterUsage: Codable, Hashable, Sendable {
     package var gpuHours = 0.0
     /// Count times run time, for each countable resource but GPUs.
     package var resourceHours: [String: Double] = [:]
-    /// How many attempts have no recorded end, and count until their latest possible end.
+    /// How many attempts have no recorded end time, and are charged up to the latest possible.
     package var estimatedAttempts = 0
     /// How many attempts are no longer kept, and so are not counted.
     package var missingAttempts = 0

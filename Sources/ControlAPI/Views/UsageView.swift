@@ -42,7 +42,8 @@ package struct StatsView: Codable, Hashable, Sendable {
     package var memoryLimit: UInt64
     /// The CPU limit in cores.
     package var cpus: Double
-    /// The limits the user did not set; `memoryLimit` and `cpus` are then reservations.
+    /// The names of the limits that the user did not set; for those, `memoryLimit` or `cpus` is
+    /// only a reservation.
     package var unnamedLimits: [String]?
     /// How many processes and threads there are.
     package var pids: UInt32

@@ -19,7 +19,7 @@ struct APIContext: Sendable {
 
     /// Decodes the request's body, rejecting unknown fields.
     ///
-    /// With `empty`, the body may be left out.
+    /// An empty body yields `empty`, if that is given.
     func decode<Body: KnownFields>(orEmpty empty: Body? = nil) async throws -> Body {
         guard let data = try await body(atMost: APIPaths.bodySizeBytesMax).map(Data.init(_:)) else {
             throw HTTPError(.contentTooLarge)

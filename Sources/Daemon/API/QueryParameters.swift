@@ -34,7 +34,7 @@ extension Parameters {
         try choice(name, "true", or: "false") ?? false
     }
 
-    /// Parses a parameter that must be `first` (`true`) or `second` (`false`).
+    /// Parses a two-valued parameter: `true` if it equals `first`, `false` if `second`.
     func choice(_ name: String, _ first: String, or second: String) throws(InvalidInput) -> Bool? {
         guard let text: String = get(name) else { return nil }
         guard text == first || text == second else {

@@ -20,7 +20,7 @@ extension ByteBuffer {
         writeString(ending)
     }
 
-    /// Drains the buffer; if empty, returns a newline to detect a disconnected client.
+    /// Takes the buffered bytes, or a lone newline, whose write detects a disconnected client.
     mutating func takeLines() -> ByteBuffer {
         defer { self = ByteBuffer() }
         return readableBytes > 0 ? self : ByteBuffer(string: "\n")

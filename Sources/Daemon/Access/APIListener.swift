@@ -9,7 +9,7 @@ import Runner
 enum APIListener: Sendable {
     /// The local socket: anyone who can open the file has full access.
     case socket
-    /// The local socket of a group, whose members have the role `user`.
+    /// The local socket for a Unix group, whose users have the role `user`.
     case userSocket(UserSocket)
     /// Loopback without TLS, by the operator's choice: every local program has full access, except
     /// web pages.

@@ -24,7 +24,7 @@ struct AccessRule: Sendable {
 
     enum TaskRule {
         case open
-        /// Allowed only if the target task has no more access to node files than the caller.
+        /// A task may call the route only on a task with no more access to host files than its own.
         case entering
         case closed
     }
@@ -40,9 +40,7 @@ struct AccessRule: Sendable {
     /// The handler hides the details of others' tasks from users.
     static let everyRole = AccessRule(roles: APIRole.allCases)
     static let read = AccessRule(roles: [.read, .submit, .admin])
-    /// For requests that name no task.
-    ///
-    /// The handler checks what a user's request refers to.
+    /// The rule for changes that name no task; the handler checks a user's access to their targets.
     static let create = AccessRule(roles: [.user, .submit, .admin])
     static let admin = AccessRule(roles: [.admin])
     static let nodeAdmin = AccessRule(roles: [.admin], admitsNodeAdmins: true)
@@ -55,7 +53,7 @@ struct AccessRule: Sendable {
     static let enterOwnTask = AccessRule(
         roles: changeOwnTask.roles, ownerLookup: changeOwnTask.ownerLookup, forTasks: .entering)
     static let changeOwnSchedule = submit { try await $0.schedules.owned($1.id) }.notForTasks
-    /// For session input; the task's node checks that the session belongs to the task in `{id}`.
+    /// The rule for exec sessions; the task's node checks that the session is that task's.
     static let ownSession = submit { try await $0.exec.owned($1.id) }
 
     /// Allows the roles `submit` and `admin`, and the owner that `lookup` finds.

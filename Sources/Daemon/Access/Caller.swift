@@ -23,7 +23,7 @@ struct Caller: Sendable {
     /// Whether the caller is limited to what it owns.
     var isRestricted: Bool { role == .user }
 
-    /// Whether the caller is `submitter`, which is `nil` for older nodes' tasks.
+    /// Whether the caller is `submitter`; `false` for `nil`, as in tasks from older nodes.
     func owns(_ submitter: String?) -> Bool {
         // Compare bytes: `==` treats equivalent Unicode as equal.
         submitter?.utf8.elementsEqual(name.utf8) == true

@@ -21,7 +21,7 @@ struct FileAccess: Sendable {
         !caller.isRestricted || userFiles.has(.blob, blob, for: caller.name)
     }
 
-    /// Refuses a user a tree that is not its upload, its snapshot, part of its tasks or a data set.
+    /// Throws unless the tree is the user's upload or snapshot, part of its tasks, or a data set.
     ///
     /// The refusal does not say whether the tree exists.
     func authorize(tree: BlobDigest, for caller: Caller) async throws {

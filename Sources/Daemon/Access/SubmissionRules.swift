@@ -17,7 +17,7 @@ struct SubmissionRules: Sendable {
 
     /// Converts a new task or schedule, applying this node's default network and partition policy.
     ///
-    /// A default that some node is too old for is skipped with a notice, so that upgrades do not
+    /// If some node is too old for a default, it is skipped with a notice, so that upgrades do not
     /// stop work. A resent request keeps the policy of the stored task with this `id`.
     func spec(of view: SpecView, id: String?) async throws -> (spec: TaskSpec, notices: [String]) {
         let requested = try view.spec()
@@ -98,7 +98,7 @@ struct SubmissionRules: Sendable {
         try await authorizeInputs(of: spec, for: caller)
         if let task = caller.task {
             try task.confine(&spec)
-            // A child of an admin's task inherits no account, so assign none.
+            // An admin's task has no Unix account, so the tasks that it submits get none either.
             if spec.usesHostFiles, spec.account == nil { return }
         }
         if spec.usesHostFiles {

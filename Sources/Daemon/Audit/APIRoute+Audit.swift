@@ -3,7 +3,7 @@ import HTTPTypes
 
 /// A route's audit properties, derived from its method and path so that new routes are covered.
 extension APIRoute {
-    /// Routes too frequent to log: the steps of a transfer or exec session, which is logged once.
+    /// Routes too frequent to audit: the steps of transfers and exec sessions, each logged once.
     static let unauditedPaths: Set<String> = [
         APIPaths.missingBlobs, APIPaths.readBlobs, APIPaths.blobs, APIPaths.blobs + "/{id}",
         APIPaths.trees, APIPaths.data("{id}") + "/check",

@@ -25,7 +25,7 @@ final class AuditEntry: Sendable {
     private let source: SocketAddress?
     private let facts = Mutex(Facts())
 
-    /// How many IDs of a bulk cancel one line has; they fit `AuditLine.valueLengthMax`.
+    /// How many IDs of a bulk cancel are logged per line; they fit `AuditLine.valueLengthMax`.
     static let tasksPerLine = 50
 
     /// Starts a request's entry; `id` is the value of the route's `{id}` parameter.

@@ -1,10 +1,11 @@
 import FileTrees
 import Model
 
-/// Decides which blobs to request from a tree's holder, and which from peers also fetching it.
+/// Decides which blobs of a tree to request from which peer.
 ///
-/// The holder supplies blobs that none of these neighbours has or is receiving. It supplies the
-/// others too if the neighbours are much slower, so that they cannot stall a fetch.
+/// The holder, which has the whole tree, supplies the blobs that no neighbour (a peer that also
+/// fetches it) has or is receiving. It supplies the rest too if the neighbours are much slower, so
+/// that they cannot stall a fetch.
 struct BlobPicker {
     private struct Neighbour {
         var isWhole = false
@@ -18,16 +19,16 @@ struct BlobPicker {
     private var missing: Set<BlobDigest> = []
     private var unasked: [BlobDigest] = []
     private var neighbours: [NodeID: Neighbour] = [:]
-    /// The keys of the blobs that the holder recently sent to any node.
+    /// The digest prefixes of the blobs that the tree's source node recently sent to any node.
     private var handedOut: Set<UInt64> = []
-    /// How long the holder takes for one blob.
+    /// How long the tree's source node takes to send one blob.
     private var holderPace: Duration = .milliseconds(100)
-    /// When a neighbour last sent a blob; initially, when the first neighbour was added.
+    /// When a peer that also fetches the tree last sent a blob, or else when the first was added.
     private var lastShared: Instant?
 
-    /// How many neighbours send at a time; more would delay each blob's arrival and forwarding.
+    /// How many fetching peers may send to this node at once; more would delay each blob.
     private static let sendersMax = 3
-    /// The minimum timeout for a neighbour's blob, after which the holder is asked too.
+    /// The minimum timeout for a blob from a fetching peer; then the source node is asked too.
     private static let patienceMin: Duration = .seconds(3)
 
     var isDone: Bool { missing.isEmpty }
@@ -52,7 +53,7 @@ struct BlobPicker {
 
     mutating func holderTook(_ time: Duration, for count: Int) { holderPace = time / count }
 
-    /// The next blobs to ask the holder for; none while it is better to wait.
+    /// The next blobs to request from the tree's source node; none while it is better to wait.
     mutating func pickForHolder(atMost count: Int, at now: Instant) -> [BlobDigest] {
         guard hasNeighbours else { return pick(count) { _ in true } }
         let fresh = pick(count) { [handedOut, neighbours] key in

@@ -51,7 +51,7 @@ final class BlobService: Sendable {
         while await !observe(report) {
             guard (try? await Task.sleep(for: BlobService.retryInterval)) != nil else { return }
         }
-        // Report kept folders after the inventory, from which the core learns what is stored.
+        // Report kept folders only now: the core first needs the blob store's inventory.
         runner?.keptWork.observe { report(.blobs(.folderKept($0))) }
         while (try? await Task.sleep(for: BlobService.sweepInterval)) != nil {
             await store.sweep()
@@ -104,7 +104,8 @@ final class BlobService: Sendable {
         }
     }
 
-    /// Gets the missing blobs of an image or a tree from a peer, and from the neighbours that `resolve` finds.
+    /// Fetches an image's or tree's missing blobs from `peer`, and from other nodes that are
+    /// fetching it, whose addresses `resolve` finds.
     func fetch(
         _ root: BlobRoot, from peer: BlobPeer, for purpose: TreeWriter.Purpose = .transfer,
         resolve: @escaping SwarmFetch.Resolve = { _ in nil },

@@ -98,7 +98,7 @@ final class PeerBlobs: Sendable {
         return result
     }
 
-    /// Asks a peer about the tree's swarm; `nil` if it lacks the tree or runs an older version.
+    /// Asks a peer for its progress on the tree; `nil` if it lacks the tree or is too old.
     func news(from peer: BlobPeer, since cursor: UInt32) async throws -> TreeNews? {
         try await client.withConnection(to: peer.address, of: peer.node) { connection in
             try await connection.send([
@@ -118,9 +118,10 @@ final class PeerBlobs: Sendable {
         BlobError(.corrupt, "the received bytes do not match digest \(blob)")
     }
 
-    /// Reports a byte of progress if none has arrived for a while.
+    /// Reports one fake byte of progress if no progress was reported for a while.
     ///
-    /// Checking and syncing a huge tree takes minutes, and a waiting peer must not take that for a stall.
+    /// Checking and syncing a huge tree takes minutes, and a waiting peer must not take that for a
+    /// stall.
     func noteWork() {
         let total = received.withLock { received -> UInt64? in
             guard received.reportedAt + PeerBlobs.silenceMax <= .now else { return nil }
@@ -143,7 +144,7 @@ final class PeerBlobs: Sendable {
         return piece
     }
 
-    /// Asks the peer to verify a blob, so that a corrupt copy stops counting.
+    /// Asks the peer to verify its copy of a blob, so that a corrupt one is not counted as a copy.
     private func reportDamage(of blob: BlobDigest, to peer: BlobPeer) async {
         try? await client.withConnection(to: peer.address, of: peer.node) { connection in
             try await connection.send([BlobRequest(.verify, blob, of: root, kind: kind)])

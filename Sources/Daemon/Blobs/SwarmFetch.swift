@@ -4,7 +4,8 @@ import Model
 import NodeIO
 import Synchronization
 
-/// Gets the data of a tree from its holder and from the other nodes that fetch it, as `BlobPicker` decides.
+/// Fetches a tree's data from a node that stores it (the holder) and from other nodes that fetch it
+/// (neighbours), as `BlobPicker` decides.
 ///
 /// Only a failure of the holder ends the fetch. A neighbour that fails is not asked again.
 final class SwarmFetch: Sendable {
@@ -18,9 +19,10 @@ final class SwarmFetch: Sendable {
     private let resolve: Resolve
     private let receive: Receive
     private let picker = Mutex(BlobPicker())
-    /// One task per neighbour; unstructured, so the fetch never waits to connect to a dead machine.
+    /// One `Task` per peer that also fetches the tree; unstructured, so that the fetch never waits
+    /// to connect to a dead machine.
     private let neighbours = Mutex<[NodeID: Task<Void, Never>]>([:])
-    /// How far the holder's `TreeNews` has been read; `nil` if its version has none.
+    /// The read position in the source node's `TreeNews`; `nil` if it is too old to send any.
     private let cursor = Mutex<UInt32?>(0)
 
     /// The target duration of a batch: far above a round trip, far below a whole fetch.
@@ -38,7 +40,7 @@ final class SwarmFetch: Sendable {
         try await meetNeighbours()
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await self.followHolder() }
-            // Until neighbours appear, use a second connection to keep the holder busy.
+            // Until other nodes fetch the tree too, use a second connection to its source.
             group.addTask { [self] in
                 var count = 1
                 while !picker.withLock({ $0.hasNeighbours }), try await takeFromHolder(&count) {}
@@ -70,7 +72,7 @@ final class SwarmFetch: Sendable {
 
     private var isDone: Bool { picker.withLock { $0.isDone } }
 
-    /// Fetches one batch from the holder; returns `false` if there was nothing to request.
+    /// Fetches one batch from the tree's source node; `false` if there was nothing to request.
     private func takeFromHolder(_ count: inout Int) async throws -> Bool {
         let blobs = picker.withLock { $0.pickForHolder(atMost: count, at: NodeDriver.now) }
         guard !blobs.isEmpty else { return false }

@@ -10,7 +10,7 @@ final class SwarmTracker: Sendable {
         /// The nodes that fetch the tree, in the order of their first requests.
         var fetchers: [NodeID] = []
         var keys: ArraySlice<UInt64> = []
-        /// The cursor position after the last key.
+        /// The `TreeNews` cursor after the newest blob in `keys`.
         var end: UInt32 = 1
         var lastUse = ContinuousClock.now
     }
@@ -19,7 +19,7 @@ final class SwarmTracker: Sendable {
 
     private static let treesMax = 64
     private static let fetchersMax = 1_024
-    /// Which `fetchers` are a node's neighbours, by distance; far ones spread blobs faster.
+    /// A node trades blobs with those at these distances in `fetchers`; far ones speed the spread.
     private static let distances = [1, 2, 3, 8, 32, 128]
 
     func knows(_ tree: BlobDigest) -> Bool { swarms.withLock { $0[tree] != nil } }

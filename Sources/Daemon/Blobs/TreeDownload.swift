@@ -18,7 +18,7 @@ struct TreeDownload {
     private static let pagesAtOnceMax = 32
     /// How many missing blobs are gathered before they are fetched.
     private static let batchCount = 4_096
-    /// With fewer blobs than this, fetching all from the holder is faster than finding other peers.
+    /// With fewer blobs than this, fetching all from one node is faster than finding other peers.
     private static let sharedCountMin = 3
 
     init(

@@ -62,7 +62,7 @@ struct JoinOptions: TableOptions {
     var given: OptionTexts = [:]
 }
 
-/// The options for devices and software, which `doctor` has too.
+/// The options for devices and software, which `daemon doctor` accepts too.
 struct ResourceOptions: TableOptions {
     static let flags = [
         DaemonOptionTable.all.resources.flag, DaemonOptionTable.all.cdiFolders.flag,

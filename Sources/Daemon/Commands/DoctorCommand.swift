@@ -42,7 +42,7 @@ struct DoctorCommand: AsyncParsableCommand {
 
     @OptionGroup var resources: ResourceOptions
 
-    /// Set in the child process that runs the container.
+    /// Set only in the child process that runs the doctor's test container.
     @Option(help: .private) var trialFolder: String?
     @Flag(help: .private) var trialOutbound = false
     @Option(help: .private) var trialDevice: String?

@@ -12,7 +12,7 @@ final class SharedResults<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     /// A result is cached for four times as long as it took to compute, up to this limit.
     private static var lifetimeMax: Duration { .seconds(10) }
 
-    /// Caches for at least `lifetimeMin` from the request; the default suits 1 s polling.
+    /// Caches results for at least `lifetimeMin` after their request; the default suits 1 s polls.
     init(lifetimeMin: Duration = .milliseconds(900)) {
         self.lifetimeMin = lifetimeMin
     }

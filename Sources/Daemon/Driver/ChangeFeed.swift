@@ -16,11 +16,11 @@ final class ChangeFeed: @unchecked Sendable {
     private var followers: [UInt64: AsyncStream<Void>.Continuation] = [:]
     /// How many more keep-alive intervals the buffer keeps changes while no stream is open.
     private var lingerCount = 0
-    /// The arrays announced within the last `arrayInterval`, each with any delayed update.
+    /// The arrays that sent an event in the last `arrayInterval`, each with any deferred event.
     private var paced: [TaskID: (() -> Void)?] = [:]
     private var lastNumber: UInt64 = 0
 
-    /// The minimum time between announcements of an array, which may change with each chunk.
+    /// The minimum time between an array's change events, since every chunk may cause one.
     private static let arrayInterval: TimeAmount = .milliseconds(200)
     /// The maximum number of open event streams.
     static let followersMax = 1_024
@@ -81,7 +81,7 @@ final class ChangeFeed: @unchecked Sendable {
         for promise in (watchers.removeValue(forKey: id) ?? [:]).values { promise.succeed() }
     }
 
-    /// Throttles an array's announcements to one per `arrayInterval`; its end is never delayed.
+    /// Throttles an array's events to one per `arrayInterval`; the final one is never delayed.
     func pace(_ id: TaskID, isEnd: Bool, _ announce: @escaping () -> Void) {
         if paced[id] == nil {
             _ = loop.scheduleTask(in: ChangeFeed.arrayInterval) { [self] in

@@ -2,10 +2,10 @@ import Glibc
 
 /// Finds a free TCP port for the rendezvous of a task's ranks.
 struct FreePorts {
-    /// Below Linux's ephemeral ports, which an outgoing connection could take at any time.
+    /// The ports to choose from: below Linux's ephemeral range, which outgoing connections use.
     static let range: Range<UInt16> = 20_000..<29_000
 
-    /// Ports are assigned round-robin, so a port that is not bound yet is not given out twice.
+    /// The last port assigned; round-robin keeps a port not yet bound from being assigned twice.
     private var last = UInt16.random(in: FreePorts.range)
 
     /// The next port that nobody has bound; `nil` if there is none.

@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 
 extension NodeDriver {
-    /// The most polls for GPU readings, per 100 peers: querying 100 takes a second.
+    /// The most polls for GPU readings per 100 peers, which take a second to query.
     private static let gpuLooksMax = 20
     private static let gpuLookInterval: Duration = .milliseconds(50)
 
@@ -34,7 +34,7 @@ extension Node {
         }
     }
 
-    /// The ID shown to users: a chunk's first member, or a rank's owning task.
+    /// The ID shown to users: for a chunk, its first array member's; for a rank, its task's.
     func shownID(of task: TaskID) -> String {
         let spec = spec(of: task)
         guard let chunk = spec?.chunk, let index = chunk.indices.first else {

@@ -24,7 +24,7 @@ extension NodeDriver {
             try files.keep(key)
             logger.info("key rotated", metadata: ["key": "\(key.id)"])
         } catch {
-            // Harmless: the next start finds both key files, and asks the database.
+            // Harmless: the next start finds both key files; the database says which to use.
             logger.error(
                 "could not replace the old key file; the next start uses the new key: \(error)")
         }

@@ -37,7 +37,7 @@ final class NodeDriver: @unchecked Sendable {
     private var outsideLoad = 0.0
     private var ports = FreePorts()
     private let changes: ChangeFeed
-    /// The task whose rank just changed; its next event is a duplicate and is dropped.
+    /// The task whose rank just changed; the task's own change event, a duplicate, is dropped.
     private var rankOwner: TaskID?
     private var journal: NodeJournal
     private let backgroundLog = BackgroundLog()
@@ -391,7 +391,8 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Watching
 
-    /// Calls `look` whenever a task in its `awaited` changes, until that is empty or time is up.
+    /// Calls `look` again whenever a task that it awaits changes, until it awaits none or `limit`
+    /// has passed.
     ///
     /// - Throws: `CancellationError` if the node has not started or has stopped.
     func watch<Value: Sendable>(

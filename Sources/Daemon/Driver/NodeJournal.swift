@@ -51,7 +51,7 @@ struct NodeJournal {
                 metadata: ["task": "\(id.task)", "token": "\(id.token)"])
         case .preempted(let preemption):
             count(.preemptions(preemption.ground))
-            // Name the chunk by its first member, as users do.
+            // Name the chunk by its first array member, as users do.
             let member = preemption.chunk.flatMap { chunk in
                 chunk.indices.first.map { MemberID(array: "\(chunk.array)", index: $0) }
             }

@@ -9,7 +9,7 @@ struct EventController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// How often a member's event stream polls the log of its multi-member chunk.
+    /// How often an array member's event stream polls its chunk's log, if it shares the chunk.
     private static let memberPollInterval: Duration = .seconds(2)
     private static let keepAlive = ByteBuffer(string: ": \n\n")
 
@@ -40,7 +40,7 @@ struct EventController: Sendable {
             }
         case .member(let member):
             return Self.eventStream { write in
-                // A member's events are not stored, so a resumed stream starts with a gap.
+                // Array members' events are not stored, so a resumed stream starts with a gap.
                 if lastID != nil {
                     let gap = EventBuffer.Event(
                         id: try await driver.newestEventID(), content: .gap(.unknownID))
@@ -51,7 +51,7 @@ struct EventController: Sendable {
         }
     }
 
-    /// Sends a member's state, then each change of it, until the end of its chunk is final.
+    /// Sends an array member's state, then each change, until its chunk's outcome is final.
     private func follow(_ member: ArrayMember, for caller: Caller, write: Response.Write)
         async throws
     {

@@ -54,7 +54,7 @@ struct ForwardController: Sendable {
         }
     }
 
-    /// Splices the client's connection to `leg`; the response only holds it open.
+    /// Splices the client's connection to the task's (`leg`); the response only holds it open.
     private func join(_ client: any NIOCore.Channel, _ leg: ForwardService.Leg) async throws
         -> Response
     {

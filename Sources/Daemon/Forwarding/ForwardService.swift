@@ -96,7 +96,7 @@ final class ForwardService: Sendable {
         }
     }
 
-    /// Counts a leg from before it is opened until it closes.
+    /// Opens a connection to a task, and counts it against the limits until it closes.
     private func counting(for task: TaskID, _ open: () async throws -> Leg) async throws -> Leg {
         try counts.withLock { counts in
             guard counts[task, default: 0] < Self.countOfOneTaskMax,

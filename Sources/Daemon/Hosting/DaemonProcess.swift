@@ -35,7 +35,7 @@ struct DaemonProcess {
         Dictionary(strings("environ").compactMap(\.keyAndValue)) { $1 }
     }
 
-    /// The options that it was started with.
+    /// The options that the daemon was started with.
     func options() throws -> OptionTexts {
         var words = Array(strings("cmdline").dropFirst())
         // The daemon has erased the token's value from its command line.

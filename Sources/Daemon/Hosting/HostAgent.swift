@@ -10,12 +10,12 @@ struct HostAgent {
     private let layout: HostLayout
     private let login: HostLogin
     private let checksFitness: Bool
-    /// The cached result of `inspect`; fitness is checked only once.
+    /// The cached result of `inspect`, so that the host's ability to run a node is checked once.
     private var inspection: (choices: NodeChoices, fitness: HostFitness?)?
     /// The name of the join token that this agent created.
     private var invitation: String?
 
-    /// How long another run's agent may need to finish a change and roll it back.
+    /// How long to wait for another `client cluster` command to finish or roll back its change.
     private static let lockTimeMax: Duration = .seconds(150)
     private static let tokenLifetime = "15m"
 
@@ -72,7 +72,7 @@ struct HostAgent {
     private var group: UserGroup { UserGroup(layout: layout, user: login.user) }
     private var daemon: String { "\(DataMarks.programFolder)/daemon" }
 
-    /// Prints the step that the pending reply waits for; clients before 0.6.0 skip the line.
+    /// Tells the client which step is in progress; clients before 0.6.0 ignore the line.
     private func announce(_ step: String) {
         if let line = try? HostLine.encode(step) { print(line) }
         try? StandardOutput.flush()

@@ -19,7 +19,8 @@ struct HostCommand: AsyncParsableCommand {
     }
 
     @Argument(help: .private) var role: Role
-    /// For `agent`: user, address, optional `no-doctor`; for `erase`: directory, paths to keep.
+    /// The role's arguments: for `agent`, the user, the address and an optional `no-doctor`; for
+    /// `erase`, the directory and the paths to keep.
     @Argument(help: .private) var words: [String] = []
 
     func run() async throws {

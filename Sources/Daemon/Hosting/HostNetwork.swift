@@ -18,7 +18,8 @@ enum HostNetwork {
         return blocked
     }
 
-    /// Reports addresses and firewall; requests a restart if `up`'s chosen address is gone.
+    /// Adds the host's addresses and firewall advice; flags the node for a restart if the host has
+    /// lost the node's automatically chosen address.
     static func describe(in report: inout HostReport) {
         report.addresses = NetworkInterface.all.filter { $0.ip.count == 4 }.map {
             PeerAddress(ip: $0.ip, port: 0)

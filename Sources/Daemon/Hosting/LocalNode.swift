@@ -18,7 +18,7 @@ struct LocalNode {
     var process: DaemonProcess? { DaemonProcess(using: directory) }
     var hasState: Bool { Files.exists("\(directory)/state.sqlite") }
 
-    /// `nil` unless the node has become a member of a cluster.
+    /// The node's stored identity; `nil` unless it has become a member of a cluster.
     func identity() throws -> StoredIdentity? {
         guard hasState else { return nil }
         let keys = KeyFiles(path: directory)
@@ -64,7 +64,7 @@ struct LocalNode {
         }
     }
 
-    /// Evicts former members with this node's name and address, and returns notes.
+    /// Evicts former nodes with this node's name and address; returns messages for the user.
     func evictPredecessors() async throws -> [String] {
         var (report, notes) = (HostReport(), [String]())
         try await describe(in: &report)
@@ -119,7 +119,7 @@ struct LocalNode {
 
     /// Checks that the node listens at its advertised address.
     ///
-    /// A wrong address goes unnoticed while the node can dial out, until two nodes have one.
+    /// Outgoing connections hide a wrong address until two nodes both advertise a wrong one.
     func checkAddress() async throws {
         var report = HostReport()
         try await describe(in: &report)

@@ -53,7 +53,7 @@ struct NodeChange {
         try service.stop()
     }
 
-    /// Restores the old options and returns a note.
+    /// Restores the old options, and returns text to append to the error message.
     ///
     /// The build is not rolled back, since the new one has already opened the data.
     private mutating func undo(_ entry: HostEntry, _ before: HostReport, cause: String) async throws

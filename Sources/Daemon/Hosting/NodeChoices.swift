@@ -65,7 +65,7 @@ struct NodeChoices {
         } + far
     }
 
-    /// The host's new DHCP address, if it lost the one that `up` chose (those have port 0).
+    /// The new address if DHCP replaced one that `client cluster up` chose (marked by port 0).
     private static func successor(of advertised: String) -> String? {
         guard advertised.hasSuffix(":0"),
             let old = try? DaemonSettings.address(advertised, option: "").ip,

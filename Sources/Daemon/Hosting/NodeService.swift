@@ -37,7 +37,7 @@ extension HostLayout {
             ? SystemdService(layout: self) : DetachedService(layout: self)
     }
 
-    /// Enables systemd lingering if permitted, and returns a note.
+    /// Enables systemd lingering if permitted, and returns a message for the user.
     func linger() throws -> [String] {
         guard hasSystemd, !isRoot, !lingers,
             HostTool.succeeds(["loginctl", "--no-ask-password", "enable-linger"])

@@ -2,7 +2,7 @@ import NodeIO
 
 /// Checks an option of `client cluster up` on the user's machine, before any host is contacted.
 enum OptionCheck {
-    /// The options that `up` manages itself.
+    /// The options that `client cluster up` manages itself.
     static let reserved = JoinTokenSource.options + ["config"]
 
     static func check(_ name: String, _ values: [String]) throws {

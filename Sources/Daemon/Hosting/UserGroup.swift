@@ -20,7 +20,7 @@ struct UserGroup {
             }
     }
 
-    /// Creates the group, adds the user, and returns notes.
+    /// Creates the group and adds the user; returns messages that say what changed.
     func prepare() throws -> [String] {
         var notes: [String] = []
         if UserDatabase.group(named: Self.name) == nil {

@@ -59,7 +59,7 @@ struct UserManager {
     }
 
     private var boot: Doctor.Finding? {
-        // A unit ordered after logins also follows network mounts, but not autofs.
+        // Starting after user sessions implies starting after network mounts, but not autofs.
         let enough: [Substring] =
             home == .automounted
             ? ["autofs.service"] : ["remote-fs.target", "systemd-user-sessions.service"]

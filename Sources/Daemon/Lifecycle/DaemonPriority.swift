@@ -9,7 +9,7 @@ import NIOCore
 /// Each step needs a privilege, and is skipped without it. Tasks inherit none of them. Source:
 /// decision 60.
 enum DaemonPriority {
-    /// How much the event loop's nice value is lowered; gives 9 times conmon's CPU weight.
+    /// How far the event loop's nice value is lowered, giving it 9 times conmon's CPU weight.
     private static let niceSteps: Int32 = 10
     /// The daemon's OOM score, as in the systemd unit; the launcher resets it for tasks.
     private static let outOfMemoryScore = -500

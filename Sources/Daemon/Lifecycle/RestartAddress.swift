@@ -16,7 +16,7 @@ enum RestartAddress: Equatable {
     case cutOff([UInt8])
     /// No route to the peers, and no usable former address.
     case none
-    /// No peers on other machines; choose as at a first start.
+    /// No peers are on other machines, so the address is chosen as at the node's first start.
     case free
 
     /// How long a node waits for its former address to appear.

@@ -29,7 +29,7 @@ struct SleepInhibitor {
         return HostTool.find("systemd-inhibit")
     }
 
-    /// Tries the lock once, for `daemon doctor`.
+    /// Tests whether the sleep inhibitor lock can be taken, for `daemon doctor`.
     static func findings(of program: String? = usualProgram) -> [Doctor.Finding] {
         guard let program else { return [] }
         let mayInhibit = HostTool.succeeds([program] + arguments + ["true"])
@@ -42,7 +42,7 @@ struct SleepInhibitor {
         ]
     }
 
-    /// Holds the lock whenever the node has tasks, until canceled.
+    /// Inhibits sleep whenever the node has tasks, until canceled.
     static func run(_ driver: NodeDriver) async throws {
         guard let program = usualProgram else { return }
         var inhibitor = SleepInhibitor(program: program, logger: driver.logger)
@@ -55,7 +55,7 @@ struct SleepInhibitor {
 
     init(program: String, logger: Logger) { (self.program, self.logger) = (program, logger) }
 
-    /// Takes or releases the lock.
+    /// Takes or releases the sleep inhibitor lock.
     mutating func set(isBusy: Bool) {
         if let (process, _) = holder, !isBusy || process.hasEnded() {
             if process.hasEnded() { noteRefusal() }

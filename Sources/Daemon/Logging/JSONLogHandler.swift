@@ -10,7 +10,7 @@ struct JSONLogHandler: LogHandler {
     private let node: String
     private let write: @Sendable (String) -> Void
 
-    /// The metadata key for fields that only JSON logs show separately.
+    /// The metadata key for a dictionary whose entries become top-level fields in JSON logs.
     ///
     /// A field named `message` replaces the message.
     static let fieldsKey = "fields"

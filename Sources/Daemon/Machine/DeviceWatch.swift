@@ -12,21 +12,21 @@ struct DeviceWatch: Sendable {
     private var roll: GPUCensus.Roll
     private var catalog: DeviceCatalog
     private var nextQuestion = ContinuousClock.now
-    /// The devices found at the last read of the specs and the driver.
+    /// The devices found at the last read of the CDI specs and the GPU driver.
     private(set) var inventory = DeviceInventory()
     private(set) var readings: [GPUReading] = []
 
-    /// The polling interval for the spec files, and the minimum one for the driver.
+    /// How often the CDI specs are polled; the GPU driver is polled at most this often.
     private static let interval: Duration = .seconds(2)
-    /// How long to wait for a changed spec to be fully written.
+    /// How long to wait for a changed CDI spec file to be fully written.
     private static let writeTime: Duration = .milliseconds(500)
     /// How long startup waits for the GPU driver; short, so that the lease survives.
     private static let startWait: Duration = .seconds(4)
-    /// The pause after a driver query, as a multiple of its duration, up to `pauseMax`.
+    /// The pause after a GPU driver query, as a multiple of the query's time, up to `pauseMax`.
     private static let pauseFactor = 10
     private static let pauseMax: Duration = .seconds(30)
 
-    /// Reads the specs, asks the driver, and logs the devices and problems.
+    /// Reads the CDI specs, queries the GPU driver, and logs the devices and problems.
     init(_ settings: ResourceSettings, logger: Logger) {
         (self.settings, self.logger, driver) = (settings, logger, settings.driver)
         census = settings.census(asking: driver, waiting: Self.startWait)

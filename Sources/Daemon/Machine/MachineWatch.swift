@@ -53,7 +53,7 @@ final class MachineWatch: Sendable {
     }
 
     private func watchHost(_ driver: NodeDriver, _ address: PeerAddress) async throws {
-        // Behind NAT, `--advertise` is never a local address, so it is lost only if once seen.
+        // An `--advertise` address counts as lost only if it was once local; behind NAT it is not.
         var (mounts, shouldOwn) = (mounts, settings.advertise == nil)
         while true {
             let isOwn = DaemonSettings.isOwn(address.ip)

@@ -3,8 +3,8 @@ import Model
 
 /// Chooses which peers to dial, and derives faults from the results and peers' reports.
 ///
-/// Each node dials the next two in ID order, and gossips its failures. If both nodes that dial a
-/// node fail, it reports its own port as closed. Source: decision 110.
+/// Each node dials the next two in ID order, and gossips its failures. A node that neither of its
+/// two diallers can reach reports its own port as closed. Source: decision 110.
 struct Reachability {
     /// The result of dialling a peer.
     enum Outcome {

@@ -6,7 +6,7 @@ struct NodeMetrics: Sendable {
     private let tasks: [TaskState: Int]
     private let arrayMembers: [TaskState: Int]
     private let nodes: [NodeStatus]
-    /// `nil` until the node has joined.
+    /// This node's status; `nil` until it has joined.
     private let own: NodeStatus?
     private let id: NodeID
     private let name: String

@@ -38,7 +38,7 @@ struct RemoteShell: Sendable {
             }
             _ = try await insist(.write([], at: place, isEnd: true), in: execSession, for: channel)
         } catch {
-            // Ignore: the session or connection has ended, and `passOutput` will stop too.
+            // Ignore the error: the session or connection has ended, so `passOutput` stops too.
         }
         await output
     }
@@ -100,7 +100,7 @@ struct RemoteShell: Sendable {
     private func passOutput(of execSession: ExecSessionHandle, to channel: any NIOCore.Channel)
         async
     {
-        // Retry while the other rank is paused; losing it would end the whole attempt.
+        // Keep retrying while the target rank is paused; if it is lost, the whole attempt ends.
         try? await ExecController.passOutput(
             as: RemoteShellFrames.frames,
             ask: { try await insist($0, in: execSession, for: channel) },
@@ -144,7 +144,7 @@ struct RemoteShell: Sendable {
                 guard case .refused(.overloaded, _) = answer else { return answer }
             } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code)
             {
-                // Retry without limit: losing the node would end the whole attempt.
+                // No retry limit is needed: if the node is lost, the whole attempt ends.
             }
             try await channel.writeAndFlush(RemoteShellFrames.probe)
             try await Task.sleep(for: Self.retryInterval)

@@ -14,7 +14,7 @@ enum RemoteShellService {
         let count = Atomic(0)
     }
 
-    /// The limit on one container's commands: half of the exec requests that a node relays.
+    /// The most connections per container: half of a node's limit on relayed exec requests.
     static let connectionsMax = 512
 
     /// Listens in a container, if its task has a launcher; blocks.

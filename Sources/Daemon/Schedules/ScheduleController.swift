@@ -66,7 +66,7 @@ struct ScheduleController: Sendable {
         let now = NodeDriver.wallTime
         let timetable = Timetable(
             expression, in: zone, repeatsAfter: mayRepeat && expression.isWildcard ? now : nil)
-        // Iterate by instant, so that run times skipped by daylight saving appear as one.
+        // Iterate by instant, so that all runs in an hour that clocks skip appear as one run.
         let times = sequence(first: now) { timetable.next(after: $0) }
         return try .json(times.dropFirst().prefix(Self.previewCount).map(Quantities.text))
     }

@@ -9,7 +9,7 @@ import Runner
 /// The daemon's validated settings, with defaults applied.
 struct DaemonSettings {
     var dataDirectory: String
-    /// Startup checks for the system service's node; `nil` for others or with `--data-dir`.
+    /// Startup checks for the systemd service's node; `nil` for other nodes or with `--data-dir`.
     var service: ServiceStart?
     var name: String
     var bind: PeerAddress

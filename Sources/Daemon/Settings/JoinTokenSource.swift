@@ -43,7 +43,7 @@ enum JoinTokenSource: Equatable, Sendable {
                 + "with --token-file or MAGPIE_TOKEN")
     }
 
-    /// Reads an existing member's token without prompting; `nil` if its file is gone.
+    /// Reads the token without prompting, for a node that has joined; `nil` if unavailable.
     func readIfAtHand() -> String? { self == .terminal ? nil : try? read() }
 
     /// Overwrites what follows `--token` in this process's command line, which all users can read.

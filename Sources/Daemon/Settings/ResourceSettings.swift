@@ -6,7 +6,7 @@ import Secrets
 
 /// The values of `--resource`, `--cdi-dir` and `--exclude-gpu`.
 struct ResourceSettings {
-    /// The operator's counts; 0 keeps a node from offering devices that it finds.
+    /// The counts from `--resource`; 0 keeps a node from offering devices that it finds.
     let counts: [String: UInt32]
     /// Where CDI specs are read; a later folder wins.
     let cdiFolders: [String]
@@ -62,7 +62,7 @@ struct ResourceSettings {
         return census
     }
 
-    /// The operator's labels, plus the GPU model's if it fits and none is set.
+    /// The operator's labels, plus the GPU model's label if it fits and the operator set none.
     func labels(adding model: String?) -> [String] {
         guard let model, model.utf8.count + 2 <= spareBytes,
             !labels.contains(where: { $0.hasPrefix(GPULabel.prefix) })
@@ -70,14 +70,14 @@ struct ResourceSettings {
         return (labels + [model]).sorted()
     }
 
-    /// The devices of the specs and of the driver.
+    /// The devices that the CDI specs and the GPU driver list.
     func readCatalog(_ roll: GPUCensus.Roll) -> DeviceCatalog {
         var catalog = readCatalog()
         catalog.apply(roll, fillsIn: cdiFolders == DeviceCatalog.defaultFolders)
         return catalog
     }
 
-    /// What a node offers with these specs.
+    /// The devices from this catalog that the node offers to tasks.
     func inventory(of catalog: DeviceCatalog) -> DeviceInventory {
         let isRefreshed =
             cdiFolders == DeviceCatalog.defaultFolders && Files.exists(Self.refreshUnit)

@@ -26,7 +26,7 @@ struct ServiceStart {
         self.environment = environment
     }
 
-    /// Refuses to bootstrap a cluster if the usual directory already holds a node.
+    /// Refuses to bootstrap a cluster if the default data directory already holds a node.
     func checkDirectory(isJoining: Bool) throws {
         guard !isJoining, leavesNodeBehind, !Self.hasNode(directory) else { return }
         throw StartFailure(
@@ -61,7 +61,7 @@ struct ServiceStart {
     }
 
     private var leavesNodeBehind: Bool {
-        // A link or a bind mount may make both the same directory.
+        // Compare inodes: a link or a bind mount may make the two directories the same.
         Self.hasNode(Self.usual)
             && Files.inode("\(directory)/state.sqlite")
                 != Files.inode("\(Self.usual)/state.sqlite")

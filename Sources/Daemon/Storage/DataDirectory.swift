@@ -121,7 +121,7 @@ struct DataDirectory: ~Copyable {
             "blobs", "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
             "empty-logs", "unstored", "unpacked", "home-caches", StartRecord.fileName,
             "\(StartRecord.fileName).new",
-            // Left by earlier builds.
+            // Files that earlier builds left in the directory.
             "machine-boot", "machine-boot.new",
         ]
         return own.contains(name) || name.hasPrefix("state.sqlite")

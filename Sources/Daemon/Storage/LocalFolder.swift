@@ -9,7 +9,7 @@ enum LocalFolder {
     static let advice =
         "the home folder is on the network, so the node uses \(path), which the host may clean; if there is a better local folder, set data-dir"
 
-    /// Whether this folder must be used instead of a default directory.
+    /// Whether `directory` is an unused default on a network mount, so the local folder is used.
     static func replaces(_ directory: String) -> Bool {
         let user = UserNode(ProcessInfo.processInfo.environment)
         return geteuid() != 0 && [user.usualDirectory, user.hostDirectory].contains(directory)

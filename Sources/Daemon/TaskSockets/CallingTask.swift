@@ -1,7 +1,7 @@
 import Model
 import Runner
 
-/// A task that calls the API; it may reach only the host files that it already has.
+/// A task that calls the API; its requests may reach only host files that it already mounts.
 struct CallingTask: Sendable {
     /// The ID shown to users.
     let id: TaskID
@@ -12,7 +12,8 @@ struct CallingTask: Sendable {
         spec.volumes.contains(VolumeMount(source: folder, target: folder, isReadOnly: false))
     }
 
-    /// Gives a child with host mounts this task's account; throws if it asks for more access.
+    /// Gives a submitted task with host mounts the calling task's account; throws if it asks for
+    /// more access than the caller has.
     func confine(_ child: inout TaskSpec) throws(AccessDenied) {
         child.account = child.usesHostFiles ? spec.account : nil
         try authorize(reaching: child)

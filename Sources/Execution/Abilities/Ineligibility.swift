@@ -5,19 +5,19 @@ package import Model
 package enum Ineligibility: Hashable, Sendable {
     /// The node was started with `--no-tasks`.
     case noTasks
-    /// The node is starting, shutting down or leaving; only the node itself knows that.
+    /// The node is starting, shutting down or leaving, which its peers cannot see.
     case stopping
     /// Something is wrong with the node at the moment.
     case troubled(NodeTrouble)
     /// The node's machine lacks something that the task needs.
     case faulty(MachineFault)
-    /// The node does not advertise what it allows; `release` is its version if too old.
+    /// The node does not advertise what it allows; `release` is set if its version is the cause.
     case unconfirmed(release: String?)
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)
     /// The task is constrained to a label that the node lacks.
     case missingLabel(String)
-    /// The task names other nodes, or excludes this one.
+    /// The task is restricted to other nodes, or excludes this one.
     case ruledOut(NodeConstraint)
     /// The task requests more than the node's whole capacity.
     case tooSmall
@@ -31,7 +31,7 @@ package enum Ineligibility: Hashable, Sendable {
     case otherArchitecture(String, wanted: String)
     /// The task's software needs a file of the node that is not there.
     case missingFile(String)
-    /// The task names resource limits, and the node can't enforce any.
+    /// The task sets resource limits, and the node can't enforce any.
     case noResourceLimits
     /// The task adds a capability that is not allowed.
     case capabilityForbidden(String)
@@ -39,11 +39,11 @@ package enum Ineligibility: Hashable, Sendable {
     case hostNetworkForbidden
     /// The task wants an outbound network, which is not allowed.
     case outboundNetworkForbidden
-    /// The task names a disk limit, and the node can't enforce it.
+    /// The task sets a disk limit, and the node can't enforce it.
     case noDiskQuotas
     /// The task wants a private user namespace, and the node has no UIDs to map into it.
     case noUserNamespaces
-    /// The task names a user other than root, and the node has no subordinate UIDs.
+    /// The task runs as a user other than root, and the node has no subordinate UIDs.
     case noSubordinateUsers
     /// The task must run as the Unix user who submitted it, and the node is rootless.
     case noHostUsers

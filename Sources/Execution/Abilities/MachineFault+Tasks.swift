@@ -5,7 +5,7 @@ extension MachineFault {
     /// Whether this fault keeps a node with these labels from running the task.
     func obstructs(_ spec: TaskSpec, labels: [String]) -> Bool {
         switch kind {
-        // These tasks need the node's port, where peers fetch their files and array logs.
+        // Peers must connect to this node to fetch a task's files or an array's logs.
         case .addressLost, .portClosed:
             spec.files != nil || spec.arrayRole != nil || spec.spansNodes
         case .rankPortsClosed: spec.spansNodes

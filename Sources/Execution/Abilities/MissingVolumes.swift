@@ -3,21 +3,22 @@ import Messaging
 package import Model
 package import Table
 
-/// The unfinished tasks that this node has left to others, because it lacks the folder of a volume.
+/// The unfinished tasks that this node declined because it lacks a volume's folder.
 ///
-/// Only a claim finds that out, as the task's user. The node then claims the task again only when all
-/// other nodes have passed it on too, so that it fails. It learns that from the attempts' rows, and
-/// from the members' announcements, since a record keeps few rows and an array has many records.
+/// The folder is checked only after a claim, as the task's user. Once all other nodes have declined
+/// too, this node claims the task again, to fail it. Declines are known from attempt rows and also
+/// from gossip, since a record keeps few rows and an array has many records.
 package struct MissingVolumes: Sendable {
     /// The number of `records` for each task or array.
     private var counts: [TaskID: Int] = [:]
-    /// The task or array of each open record that this node has passed on.
+    /// Maps each unfinished record that this node declined to its task or array.
     private var records: [TaskID: TaskID] = [:]
 
     /// Starts with no tasks.
     package init() {}
 
-    /// Takes in a changed record, `nil` if it is gone; returns a task or array that is newly passed on.
+    /// Handles a changed or removed (`nil`) record; returns its task or array if this node has just
+    /// declined it for a missing volume.
     package mutating func observe(_ task: TaskID, _ record: TaskRecord?, on node: NodeID) -> TaskID?
     {
         guard let record, record.outcome == nil else {
@@ -28,7 +29,7 @@ package struct MissingVolumes: Sendable {
             Self.passers(of: record).contains(node)
         else { return nil }
         let (owner, isNew) = (record.listedID, counts[record.listedID] == nil)
-        // An array stays until it ends, so that its other chunks are not tried here.
+        // Remember the whole array until it ends, so that its other chunks are not tried here.
         for id in [task, owner] where records.updateValue(owner, forKey: id) == nil {
             counts[owner, default: 0] += 1
         }
@@ -41,12 +42,12 @@ package struct MissingVolumes: Sendable {
             && Self.anyPeerMayHave(volumesOf: record, membership)
     }
 
-    /// The passed records that nobody runs, oldest first; members' announcements may release them.
+    /// The declined tasks still queued, oldest first; claimable again once all peers decline too.
     package func waiting(in table: TaskTable) -> [TaskID] {
         records.keys.filter { table.record($0)?.state == .queued }.sorted()
     }
 
-    /// The names under which this node announces the passed tasks that wait, like missing files.
+    /// The pseudo file names that this node gossips as missing, one per queued task it declined.
     package func announcements(in table: TaskTable) -> [String] {
         waiting(in: table).filter { records[$0] == $0 }.prefix(NodeReport.missingFilesMax)
             .map(Self.name)
@@ -77,7 +78,7 @@ package struct MissingVolumes: Sendable {
 }
 
 extension Allocation {
-    /// The ending of a claim that another node may do better; `nil` if the task is to fail.
+    /// Releases the claim if a volume is missing here but a peer may have it; otherwise `nil`.
     func passOn(
         after failure: ContainerFailure, _ context: ExecutionContext, _ table: TaskTable,
         _ membership: Membership

@@ -34,7 +34,8 @@ package struct CheckpointInquiries: Sendable {
         wait = timing.inquiryWait
     }
 
-    /// Asks `peers`, the reachable ones among `others`; then sends the supervisor `resume`.
+    /// Asks `peers`, the reachable ones among `others`, for the task's checkpoints; the inquiry
+    /// ends with a `resume` command to `ContainerSupervisor`.
     mutating func start(
         _ number: UInt64, for claim: ContainerID, peers: [NodeID], among others: [NodeID],
         at now: Instant

@@ -6,7 +6,7 @@ import Table
 
 /// A command to `CheckpointService`.
 package enum CheckpointCommand {
-    /// Ask peers for the task's checkpoints, then send the supervisor `resume`.
+    /// Ask peers for the task's checkpoints, then send `resume` to `ContainerSupervisor`.
     case inquire(ContainerID)
     /// The program has started.
     case begin(ContainerID, TaskSpec)
@@ -144,8 +144,7 @@ package struct CheckpointService: Sendable {
             return inquiries.answered(number, by: peer, register)
         case .partQuery(let query):
             let rank = context.supervisor[query.container]
-            // Don't answer for a rank that is starting, or has ended; rank 0 sees an end in its
-            // row.
+            // Answer only for a running rank; rank 0 learns of an ended one from the task table.
             guard rank?.phase ?? .running == .running else { return [] }
             return parts.asked(query, by: peer, rank?.endCause == nil ? rank?.spec : nil)
         case .partAnswer(let answer): return rounds.answered(answer, context.round)

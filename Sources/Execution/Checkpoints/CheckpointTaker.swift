@@ -51,7 +51,7 @@ package struct CheckpointTaker: Sendable {
         let files: TaskFiles
         /// The attempt's last recorded checkpoint, or else the one it started from.
         var recorded: Checkpoint?
-        /// A later state of the folder that only this node is known to store.
+        /// A newer checkpoint that is not yet recorded, since only this node is known to store it.
         var pending: (tree: FileTree, time: WallTime)?
         var step = Step.idle
         /// Whether an interval has passed since the last checkpoint request.
@@ -85,7 +85,7 @@ package struct CheckpointTaker: Sendable {
         return awaitInterval(id, context)
     }
 
-    /// Takes the final checkpoint, then sends the supervisor `checkpointTaken`.
+    /// Takes the final checkpoint, then sends `checkpointTaken` to `ContainerSupervisor`.
     mutating func finish(
         _ id: ContainerID, _ spec: TaskSpec, _ exit: ExitStatus, _ context: Context
     ) -> [Action] {
@@ -130,7 +130,7 @@ package struct CheckpointTaker: Sendable {
         // Keep the periodic result as a fallback for the final checkpoint.
         guard step != .finishing else { return discards }
         if case .notStored(let failure) = result {
-            // Don't warn if an ending rank interrupted it; the final checkpoint follows.
+            // Don't warn if a rank's exit interrupted this checkpoint; the final one follows.
             let warning = failure.cause == .interrupted ? [] : note(failure, of: id, context)
             return warning + awaitInterval(id, context)
         }
@@ -192,8 +192,8 @@ package struct CheckpointTaker: Sendable {
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
     ) -> [Action] {
         guard let attempt = attempts[id] else { return [] }
-        // Name no base tree if it is damaged, or if a newer one is pending ("unchanged" could mean
-        // either). Rank 0 ignores a pending tree, since its rounds need a base.
+        // Send no previous tree to compare with if it is damaged, or if a pending newer one makes
+        // "unchanged" ambiguous. Rank 0 sends it despite a pending tree, since rounds need it.
         let isClear = attempt.pending == nil || attempt.role == .rankZero
         let previous = isClear ? attempt.recorded?.tree.digest : nil
         var request = CheckpointRequest(
@@ -256,7 +256,7 @@ package struct CheckpointTaker: Sendable {
         let checkpoint = Checkpoint(token: id.token, sequence: sequence, tree: tree, time: time)
         attempts[id]?.pending = nil
         attempts[id]?.recorded = checkpoint
-        // Other ranks record their parts only in their attempt rows.
+        // Ranks above 0 record their checkpoint parts only in their attempt rows.
         guard attempts[id]?.role != .otherRank else { return [] }
         return [.table(.writeCheckpoints(id.task, CheckpointRegister(checkpoint)))]
     }
@@ -289,7 +289,7 @@ package struct CheckpointTaker: Sendable {
 }
 
 extension Action {
-    /// Stores a checkpoint with its task, where no attempt resumes from it automatically.
+    /// Records a checkpoint with its task, marked so that no attempt resumes from it by default.
     static func setAside(
         _ folder: Checkpoint, of task: TaskID, because cause: SetAsideCheckpoint.Cause
     ) -> Action {

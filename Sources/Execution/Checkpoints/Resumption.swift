@@ -12,7 +12,7 @@ struct Resumption: Sendable {
         candidates = record.checkpoints
         let newest = candidates.first == claim.spec.checkpoint?.start ? nil : candidates.first
         guard !hearing.unheard.isEmpty else { return }
-        // Preempted attempts are not counted, so any peer that did not answer may have run one.
+        // The attempt count omits preempted attempts, so any silent peer may have run one.
         if claim.spec.isPreemptible && !hearing.isComplete
             || Resumption.mayLack(after: newest, claim, record, hearing.unheard)
         {
@@ -40,10 +40,10 @@ struct Resumption: Sendable {
             $0.token >= newest?.token ?? .zero && $0.token < claim.id.token
                 && ($0.started != nil || $0.ended == nil)
         }
-        // Skip rows that already name their final checkpoint.
+        // Skip attempts whose rows already record their final checkpoint.
         let open = rows.filter { $0.outputs.checkpoint == nil && $0.phase <= .lost }
         if open.contains(where: { unheard.contains($0.node) }) { return true }
-        // Otherwise only an attempt whose row has not arrived can have a newer checkpoint.
+        // Beyond those, only an attempt missing from the table can have a newer checkpoint.
         let first = newest == nil ? 1 : rows.first { $0.token == newest?.token }?.count.used
         guard let first, claim.id.token.generation == newest?.token.generation ?? 1 else {
             return true

@@ -29,7 +29,7 @@ enum Adoption {
         allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
         allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
         allocation.claim.resumeRank(of: record, row, table)
-        // If the container's record was unreadable, it may hold more devices than requested.
+        // A container whose record was unreadable may hold more devices than its task requested.
         allocation.claim.spec.resources.counts =
             mutation.isOn(.forgetsInheritedCounts)
             ? ResourceCounts() : record.spec.resources.counts.covering(container.devices)

@@ -45,7 +45,7 @@ package struct Allocation: Sendable {
     package var claim: Claim
     /// When the claim was granted.
     let claimed: WallTime
-    /// How many pressure reports the node had seen when it reserved the task's resources.
+    /// How many machine load reports the node had seen when it reserved the task's resources.
     package let pressureReports: Int
     /// How far the container has come.
     package var phase: Phase
@@ -97,7 +97,7 @@ package struct Allocation: Sendable {
 
     /// Whether the node stops the task so that it starts over elsewhere.
     ///
-    /// A task that a forced drain stops for good keeps its outputs.
+    /// False if a forced drain stops the task for good, so that its outputs are kept.
     var isHandedBack: Bool {
         endCause == .handedBack || endCause == .withdrawn || endCause?.preemptor != nil
             || [.drained, .displaced, .orphaned].contains(endCause) && survivesLoss
@@ -108,7 +108,7 @@ package struct Allocation: Sendable {
         switch event {
         case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
         case .killed(let cause): endCause = endCause ?? cause
-        // The exit overrides the end cause, except for a rank or a forfeited claim.
+        // The program exited first, so forget the stop, except for a rank or a lost claim.
         case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
         case .used(let used): usage = used
         case .stopped(let time): ended = time
@@ -155,10 +155,10 @@ package struct Allocation: Sendable {
     /// Whether the task runs again if this attempt ends in this way.
     func runsAgain(after end: AttemptEnd) -> Bool { spec.runsAgain(after: end, claim.count) }
 
-    /// Whether the program had exited before the node decided to end it.
+    /// Whether the program had exited before the node decided to stop it.
     ///
-    /// A frozen daemon may see the exit late. The decision's time is converted with the current
-    /// wall clock, which may have been set. The margin covers imprecise file times.
+    /// A frozen daemon may see the exit late. The decision's time is converted only now, since the
+    /// wall clock may have been changed. The 1 s margin covers imprecise file times.
     func exitedBeforeDecision(by clock: WallClock) -> Bool {
         guard let ended, let endDecided, !outlastsExit else { return false }
         return clock.time(at: endDecided) - ended > .seconds(1)
@@ -166,7 +166,7 @@ package struct Allocation: Sendable {
 }
 
 extension Allocation {
-    /// Rebuilds the allocation of a task's newest attempt, if it ended on this node and left trees.
+    /// Rebuilds the allocation of a task's newest attempt, if it ended here with stored outputs.
     init?(withOutputsIn record: TaskRecord, _ context: ExecutionContext) {
         guard let row = record.latestAttempt, row.node == context.node, !row.outputs.trees.isEmpty
         else { return nil }

@@ -14,7 +14,7 @@ struct AttemptEndings: Sendable {
         case storing(Allocation, ExitStatus, Checkpoint?)
         /// A killed container's files are being stored; `reason` is set if it vanished.
         case salvaging(Allocation, reason: String?)
-        /// The row is written; `settlement` goes to the lock once these trees are copied.
+        /// The attempt's row is written; the close or release is sent once these trees are copied.
         case copying(Set<BlobDigest>, settlement: Action)
     }
 
@@ -59,7 +59,7 @@ struct AttemptEndings: Sendable {
         let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
         guard failure == nil, allocation.phase != .creating, !isReported,
             allocation.endCause != .forfeited,
-            // Always store a chunk's log: it would be deleted early, with the chunk's row.
+            // Always store a chunk's log, or it would be deleted when the chunk is collected.
             spec.files != nil || spec.kind.isFolded || context.storesLogs
         else { return report(allocation, exit, reason: failure ?? "", reported, context) }
         var allocation = allocation
@@ -121,7 +121,7 @@ struct AttemptEndings: Sendable {
         }
         guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         outputs.checkpoint = checkpoint
-        // Drop the notice from the note: the row has no space for a second copy.
+        // `outputs` already has the input notice, and the row has no space for it twice.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
         }
@@ -152,7 +152,7 @@ struct AttemptEndings: Sendable {
         return trees.isEmpty ? endCopyWait(id) : []
     }
 
-    /// Settles with the lock without waiting any longer; copying continues.
+    /// Closes the task or releases its claim without waiting for the copies, which continue.
     mutating func endCopyWait(_ id: ContainerID) -> [Action] {
         guard case .copying(_, let settlement) = steps[id] else { return [] }
         return settle(id, settlement)
@@ -240,7 +240,7 @@ struct AttemptEndings: Sendable {
 }
 
 extension Allocation {
-    /// Whether files are stored even if the lease, the guard or conmon is lost.
+    /// Whether the attempt's files are stored even if the lease ends or the guard or conmon dies.
     var keepsFilesIfLost: Bool { phase == .running && filesToKeep != nil && !survivesLoss }
 
     /// The files to store; none if the task starts over elsewhere, so as not to delay it.
@@ -252,7 +252,7 @@ extension Allocation {
 }
 
 extension AttemptRow {
-    /// This row marked as storing outputs; `nil` if it already is, or is terminal.
+    /// A copy of this row marked as storing outputs; `nil` if already marked, or terminal.
     fileprivate func marking(_ exit: ExitStatus) -> AttemptRow? {
         guard !phase.isTerminal, !isStoringOutputs else { return nil }
         var row = self

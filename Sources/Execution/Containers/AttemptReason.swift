@@ -4,7 +4,7 @@ package import Model
 package enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
     static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
-    /// Kept short: merges prefer the longer row, which should be the lost node's own.
+    /// The reason for a lost attempt; short, so that the node's own, longer row wins a merge.
     package static let nodeLost = "its node was lost"
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
@@ -70,7 +70,8 @@ package enum AttemptReason {
         OutcomeReason.Cause.outOfMemory("\(detail); reserve memory with --memory").text
     }
 
-    /// Appends a note to a reason; adds the exit code if the note would pass for the cause.
+    /// Appends a note to a reason; a failure without a reason gets its exit code first, so that the
+    /// note is not mistaken for the cause.
     static func joining(_ reason: String, note: String, exit: ExitStatus?) -> String {
         guard !note.isEmpty else { return reason }
         var cause = reason

@@ -15,7 +15,7 @@ struct AttemptReport {
         /// Closes the task or releases the claim.
         let settlement: Action
 
-        /// Both steps, without a wait between them.
+        /// Writes the terminal row, and closes or releases the claim without waiting.
         var actions: [Action] { row + [settlement] }
     }
 
@@ -70,7 +70,7 @@ struct AttemptReport {
     /// The ending for a container that vanished; a `nil` reason means that the lease ended.
     func vanished(reason: String?) -> Ending {
         if allocation.phase == .creating, let ending = endingByRanks(nil) { return ending }
-        // The runner can't tell if the guard exited because of its deadline, so check.
+        // The runner can't tell why the guard exited, so check whether its deadline has passed.
         let isGuardDue = context.guardDeadline.map { $0 <= context.now } ?? false
         let isFenced = allocation.isLeaseBound && allocation.started != nil && isGuardDue
         let reason = isFenced ? leaseReason : reason ?? leaseReason
@@ -197,10 +197,10 @@ struct AttemptReport {
         return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
     }
 
-    /// False for ranks above 0, whose claims are only released; they close with their task.
+    /// Whether the attempt may close its own task; ranks above 0 only release their claims.
     private var standsForItself: Bool { allocation.spec.kind.standsForItself }
 
-    /// The GPU usage; omitted while the cluster may have 0.1.0 nodes, which show it as text.
+    /// The GPU usage; omitted while there may be 0.1.0 nodes, which would show it as raw text.
     private var gpus: GPUUsage? { context.storesLogs ? allocation.gpus.usage : nil }
 
     private var leaseReason: String {

@@ -81,7 +81,7 @@ struct ContainerPreparer: Sendable {
         let id = allocation.id
         let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
         let waited = inputs.timeWaited(before: id, table, at: context.now)
-        // Once ranks are gathered, don't fall back to an older checkpoint: all need the same.
+        // With a roster, don't fall back to an older checkpoint: all ranks must use the same one.
         guard waited >= inputsWait, allocation.hasRoster != true else {
             return .ends(allocation.giveUp(MissingInputs.text(cause), context, table, membership))
         }
@@ -140,7 +140,7 @@ struct ContainerPreparer: Sendable {
         return .ends([notice] + allocation.giveUp(reason, context, table, membership))
     }
 
-    /// Releases a waiting claim; does nothing if it is about to start.
+    /// Releases a claim that still waits for files, victims or ranks, unless it is about to start.
     mutating func giveBack(
         _ allocation: inout Allocation, _ reason: String, _ context: ExecutionContext
     ) -> Result {
@@ -178,7 +178,7 @@ struct ContainerPreparer: Sendable {
     /// An image or a tree can't be fetched; ends the waits for it, and returns their claims.
     mutating func failed(_ root: BlobRoot) -> [ContainerID] { waits.failed(root) }
 
-    /// Updates the devices; cancels the fetches of `users`, and returns those that had any.
+    /// Updates the devices; cancels the input waits of `users`, and returns those that waited.
     mutating func devicesChanged(_ offer: DeviceOffer, users: [ContainerID]) -> [ContainerID] {
         devices.replace(with: offer)
         return users.filter { waits.remove($0) }

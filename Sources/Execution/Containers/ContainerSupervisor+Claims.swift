@@ -14,7 +14,7 @@ extension ContainerSupervisor {
     /// Whether the node holds this claim, and its program has not ended.
     func isLive(_ id: ContainerID) -> Bool { live(id) != nil }
 
-    /// Whether the program has not ended, and its claim is not forfeited.
+    /// Whether the program has not ended, and this node has not lost its claim.
     func runsUnderClaim(_ id: ContainerID) -> Bool {
         live(id).map { $0.endCause != .forfeited && $0.claim.rank?.exit == nil } ?? false
     }

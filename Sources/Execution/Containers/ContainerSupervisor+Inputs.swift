@@ -1,7 +1,7 @@
 package import Model
 
 extension ContainerSupervisor {
-    /// A command to the supervisor.
+    /// A command to `ContainerSupervisor`.
     package enum Command {
         /// Run a task that the lock has granted.
         indirect case run(Claim)
@@ -11,7 +11,7 @@ extension ContainerSupervisor {
         case end(ContainerID, because: EndCause)
         /// Give up a claim that no session of this node holds any more.
         case forfeit(ContainerID)
-        /// The lease has ended: forfeit lease-bound claims, and freeze containers that pause.
+        /// The lease has ended: give up the claims of `rerun` tasks, and freeze `pause` tasks.
         case leaseEnded
         /// Thaw a frozen container, whose claim the session holds.
         case thaw(ContainerID)
@@ -21,7 +21,7 @@ extension ContainerSupervisor {
         case startIfReady(TaskID)
         /// Stop a container for another task, unless it is ending anyway.
         indirect case preempt(Preemption)
-        /// Create a container that waits for preempted ones, if they have ended.
+        /// Create a preemptor's container, if its victims have ended.
         case createIfRoom(ContainerID)
         /// Release a claim that still waits for files, victims or ranks; no attempt is counted.
         indirect case giveBack(ContainerID, reason: String)
@@ -51,7 +51,7 @@ extension ContainerSupervisor {
         case timedOut(ContainerID)
         /// The store should have stored the outputs by now.
         case storeOverdue(ContainerID)
-        /// The close can wait no longer for the copy of the outputs.
+        /// The wait for the outputs to be copied has timed out, and delays the close no longer.
         case copyOverdue(ContainerID)
     }
 }

@@ -133,7 +133,7 @@ package struct ContainerSupervisor: Sendable {
         preparer.failed(.image(image))
     }
 
-    /// Updates the devices; ends the waits of claims that use devices, and returns them.
+    /// Updates the devices; returns the device-using claims whose waits for inputs it canceled.
     package mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
         preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
             + claims {
@@ -173,7 +173,7 @@ package struct ContainerSupervisor: Sendable {
     /// Deletes exited containers' layers after a write of the task table failed.
     package func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
 
-    /// Notes that a new session kept this claim; if forfeited, it will be released instead.
+    /// Notes that a new session kept this claim; one already counted as lost will be released.
     package mutating func claimKept(_ id: ContainerID) {
         endings.claimKept(id)
         if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
@@ -345,8 +345,8 @@ package struct ContainerSupervisor: Sendable {
         guard allocations[id]?.phase == .ended else {
             return end(id, because: .forfeited, context, table)
         }
-        // Reconsider the task: the lock may have missed its end, and perhaps only this node can
-        // close it.
+        // Consider claiming the task again: the lock may have missed the attempt's end, and perhaps
+        // only this node can close the task.
         allocations[id] = nil
         return [.reconsider(id.task)]
     }

@@ -12,7 +12,7 @@ struct CreationWaits: Sendable {
         var unasked: ArraySlice<BlobDigest>
     }
 
-    /// The limit on one container's open requests; a parent array may have thousands of trees.
+    /// The most trees that one container requests at once; a parent array may have thousands.
     static let requestsMax = 2 * FetchQueue.activeMax
 
     private var waiting: [BlobRoot: Set<ContainerID>] = [:]
@@ -71,7 +71,7 @@ struct CreationWaits: Sendable {
         return containers
     }
 
-    /// Requests the next missing trees, skipping stored ones, whose instant reply would recurse.
+    /// Requests the next missing trees; a request for a stored one would reply at once and recurse.
     private mutating func ask(_ id: ContainerID, _ wait: Wait, _ stored: TreeRetention) -> [Action]
     {
         var (wait, requests): (Wait, [Action]) = (wait, [])

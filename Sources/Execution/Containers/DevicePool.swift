@@ -5,7 +5,7 @@ package import Model
 /// The scheduler only counts; this decides which devices a container gets. The runner stores each
 /// assignment with its container, so a restarted daemon rebuilds the pool from what it inherits.
 package struct DevicePool: Sendable {
-    /// The node's devices; a resource without any is a plain count.
+    /// The node's devices; a named resource without devices is only counted.
     private var offered: Set<Device>
     /// Idle devices, least recently used first, so that a retry avoids a broken one.
     private var free: [Device]
@@ -109,7 +109,7 @@ extension ResourceCounts {
 package struct DeviceOffer: Sendable {
     /// The amount of each resource.
     package var counts: ResourceCounts
-    /// The devices behind some of the counts, one for each unit.
+    /// The devices of those resources that have any, one per unit of the resource's count.
     package var devices: [Device]
     /// The devices that containers already have, by their new names.
     var held: [ContainerID: [Device]]

@@ -12,11 +12,11 @@ package struct ExecutionContext {
     let isQuorumLost: Bool
     /// The guard's last deadline for ending lease-bound containers.
     let guardDeadline: Instant?
-    /// How many pressure reports the machine has sent; see `Stealer.release`.
+    /// How many load (pressure) reports the machine has sent; see `Stealer.release`.
     let pressureReports: Int
-    /// Whether every member can handle logs that are stored as file trees.
+    /// Whether every node can handle logs that are stored as file trees.
     let storesLogs: Bool
-    /// Whether every member keeps `AttemptOutputs.marks` with a chunk's result.
+    /// Whether every node keeps `AttemptOutputs.marks` with a chunk's result.
     let keepsMarks: Bool
     /// The file trees on this node's disk.
     let storedTrees: TreeRetention

@@ -12,10 +12,10 @@ struct InheritedContainers: Sendable {
         found = containers
     }
 
-    /// Whether an unaccounted container may be alive.
+    /// Whether an earlier daemon's container may be running without a known claim.
     var mayBeAlive: Bool { isAdopting || !orphans.isEmpty }
 
-    /// Returns the containers, once.
+    /// Returns the containers that an earlier daemon left; later calls return none.
     mutating func beginAdoption() -> [AdoptedContainer] {
         isAdopting = true
         defer { found = [] }

@@ -4,8 +4,8 @@ import Table
 
 /// Measures how long tasks have lacked their inputs, by this node's own clock.
 ///
-/// The attempts' nominal backoffs would overestimate that: a node with a stale table waits less,
-/// and one that crashes does not wait.
+/// Summing the attempts' backoffs would overestimate the time: a node with a stale table waits
+/// less, and one that crashes does not wait.
 struct InputWaits: Sendable {
     /// When this node first saw each task lack an input; at most one entry per record.
     private var since: [TaskID: Instant] = [:]

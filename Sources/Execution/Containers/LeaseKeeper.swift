@@ -31,8 +31,9 @@ package struct LeaseKeeper: Sendable {
 
     /// Requests the required session, unless a container without a lease may still be alive.
     ///
-    /// The session keeps every claim that is not forfeited, and those that ended here, even before
-    /// a restart. If the lock missed such an end, it would rerun the task or mark it lost.
+    /// The session keeps all claims not yet given up, and those whose attempts ended here, even
+    /// before a restart. If the lock missed such an outcome, it would rerun the task or mark it
+    /// lost.
     package mutating func openSessionIfSafe(
         _ supervisor: ContainerSupervisor, _ table: TaskTable
     ) -> [Action] {

@@ -15,7 +15,7 @@ package struct ParentOutputs {
     package private(set) var imports: [ImportedFiles] = []
     /// How long unpacking the imports may take.
     private(set) var unpackTime = Duration.zero
-    /// Says which ranks of a parent are left out, if any are.
+    /// A warning that lists the parent's ranks whose outputs are omitted; empty if none are.
     private(set) var notice = ""
 
     /// Finds the trees in the parents' committed outcomes.
@@ -58,7 +58,7 @@ package struct ParentOutputs {
         }
     }
 
-    /// The trees that a task imports from non-array parents; an array's are on many nodes.
+    /// The trees that a task imports from its parents, except arrays, whose trees are scattered.
     package static func ofSingleTasks(for spec: TaskSpec, _ table: TaskTable) -> [FileTree] {
         spec.dependencies.filter { $0.upload != nil }.compactMap {
             table.record($0.parent)?.outcome?.reason.outputs.files
@@ -115,7 +115,7 @@ package struct ParentOutputs {
                 + "history with the files of its members; run the whole array again")
     }
 
-    /// The files of the chunks that have a complete member, in order.
+    /// The output trees of the chunks in which some array member completed, in order.
     private mutating func files(
         of id: TaskID, _ array: ArraySpec, _ table: TaskTable, for imported: inout ImportedFiles
     ) throws(Failure) -> (chunks: [ChunkFiles], completeCount: Int) {
@@ -179,7 +179,7 @@ extension String {
 }
 
 extension ChunkResults.Chunk {
-    /// The members that a retry runs again.
+    /// The array members that a retry runs again.
     fileprivate func incompleteMembers(among indices: MemberIndices) -> MemberIndices {
         guard kind != .complete else { return MemberIndices() }
         guard kind == .failed, let failed = outputs.failedMembers, failed.count > 0 else {

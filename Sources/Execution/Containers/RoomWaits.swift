@@ -44,7 +44,7 @@ extension TaskRecord {
         guard spec.isPreemptible else { return 0 }
         let known = attempts.compactMap { row in row.reason.preempted.map { (row.token, $0.count) }
         }
-        // Old attempts are dropped, so fall back on the oldest known count.
+        // Old attempt rows are dropped, so fall back on the oldest remaining row's count.
         return known.last { $0.0 < token }?.1 ?? known.first.map { max($0.1, 1) - 1 } ?? 0
     }
 

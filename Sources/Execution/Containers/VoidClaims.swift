@@ -5,7 +5,7 @@ package import Table
 package struct VoidClaims: Sendable {
     /// A node's claims up to this token are void, because the lock expired its session.
     private var expiredUpTo: [NodeID: FencingToken] = [:]
-    /// For each node declared gone, the highest token that tasks no longer wait for.
+    /// For each node declared gone, the fencing token up to which its waiting claims are void.
     private var forgottenUpTo: [NodeID: FencingToken] = [:]
 
     /// Starts with no void claims.

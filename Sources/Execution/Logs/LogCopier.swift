@@ -36,7 +36,7 @@ struct LogCopier: Sendable {
     }
 
     private var logs: [ContainerID: Copying] = [:]
-    /// Logs that no peer acknowledged, in the order they were given up.
+    /// The logs whose replication was abandoned for lack of acknowledgements, oldest first.
     private var givenUp: [ContainerID] = []
     private var allowance: Allowance
 
@@ -52,7 +52,7 @@ struct LogCopier: Sendable {
     static let pauseMax: Duration = .seconds(10)
     /// The timeout for a replica's acknowledgement.
     static let answerTime: Duration = .seconds(3)
-    /// A log is given up after this many failures in a row, until re-added or peers change.
+    /// After this many failures in a row, copying a log stops until it is re-added or peers change.
     static let failuresMax = 8
     /// The most given-up logs that are remembered.
     static let givenUpMax = 4_096

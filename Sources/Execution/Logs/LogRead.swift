@@ -20,7 +20,7 @@ struct LogRead: Sendable {
         chunk.map { "chunk \($0.number) of array \($0.array)" } ?? "\(container.task)"
     }
 
-    /// The task's record, or what is left of it.
+    /// The task's record; for a collected chunk, one rebuilt from its array's results.
     private func record(_ table: TaskTable) -> TaskRecord? {
         chunk.flatMap { table.chunk($0) } ?? table.record(container.task)
     }

@@ -20,11 +20,11 @@ package struct LogService: Sendable {
 
     /// The state of a client's read.
     private enum Query: Sendable {
-        /// The holder was asked.
+        /// The node that ran the attempt was asked for the original log.
         case original(LogRead)
         /// The stored log is being fetched, or read.
         case stored(LogRead)
-        /// Copies were asked for; `best` reaches farthest of those found so far.
+        /// Peers were asked for their copies of the log; `best` is the longest so far.
         case copies(LogRead, waitingFor: Set<NodeID>, best: LogChunk?)
     }
 
@@ -34,11 +34,11 @@ package struct LogService: Sendable {
     private static let answerWait: Duration = .seconds(3)
     /// How long a client waits for a stored log to arrive; the fetch goes on after that.
     private static let fetchWait: Duration = .seconds(20)
-    /// How many nodes are asked for a copy; exceeds the replica count, as members may change.
+    /// How many nodes are asked for a log's copy; more than store one, as membership may change.
     private static let copiesAskedMax = 4
     /// How long one read for the copier waits for output.
     private static let copyWait: Duration = .seconds(30)
-    /// The delay between resuming logs, since each resume scans all members.
+    /// The delay between logs whose replication resumes, since each one scans all nodes.
     private static let resumeInterval: Duration = .milliseconds(10)
 
     private let node: NodeID
@@ -203,7 +203,7 @@ package struct LogService: Sendable {
         return [.timer(.logs(.copyDue(container)), due: now)]
     }
 
-    /// Resumes copying given-up logs, and starts on those skipped at `logsMax`.
+    /// Resumes abandoned log replications, and starts those that `logsMax` had prevented.
     package mutating func peersChanged(running: [ContainerID], at now: Instant) -> [Action] {
         let resumed: [Action] = copier.resume(at: now).enumerated().map { place, container in
             .timer(.logs(.copyDue(container)), due: now + LogService.resumeInterval * place)

@@ -1,7 +1,7 @@
 import Model
 import Table
 
-/// Keeps collected chunks' logs that were not stored as trees, until the array is collected.
+/// Keeps a collected chunk's log until its array is collected, unless it was stored as a tree.
 ///
 /// Logs beyond `countMax`, or from before a restart, expire by the usual log limits.
 struct UnstoredLogs: Sendable {

@@ -100,7 +100,7 @@ package struct TaskQueries: Sendable {
             let reply = signalReply(task, isDelivered: supervisor.isLive(container))
             return [.supervisor(.signal(container, signal)), .reply(request, reply)]
         }
-        // A signal is not stored like a cancel, so it needs a reachable holder.
+        // Unlike a cancel, a signal is not stored, so the task's node must be reachable.
         guard membership.isReachable(holder) else {
             throw Refusal(.conflict, unanswered(task, on: holder, membership))
         }

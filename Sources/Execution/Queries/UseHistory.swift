@@ -67,7 +67,7 @@ package struct UseHistory: Sendable {
         }
     }
 
-    /// The tiers reach back 16 minutes, 2, 8 and 40 hours, and 10 and 60 days.
+    /// Each tier's sample interval; they cover 16 minutes, 2, 8 and 40 hours, and 10 and 60 days.
     static let intervalsSeconds = [2, 15, 60, 300, 1_800, 10_800]
     /// How many ended containers' histories are kept.
     static let endedMax = 128

@@ -26,7 +26,7 @@ struct CheckpointRounds: Sendable {
 
     private struct Round: Sendable {
         let request: CheckpointRequest
-        /// The ranks that contribute a part, from rank 0.
+        /// The ranks that contribute a part of the checkpoint, starting with rank 0.
         let entries: [Roster.Entry]
         let hasLauncher: Bool
         /// The deadline for retrying a round in which a folder changed.
@@ -65,7 +65,7 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
-        // Check only for release 3: older ones run no ranks, so a lower level is stale.
+        // Find nodes of exactly release 3: older ones run no ranks, so lower levels are stale.
         let older = roster.entries.dropFirst().filter {
             context.ranks.membership.member($0.node)?.metadata.features == .release3
         }

@@ -23,7 +23,7 @@ package struct RankContext {
         if row.token > token || row.phase.isTerminal { return true }
         // The rank is not over yet: its node will report the exit, even without a lease.
         if row.isStoringOutputs, membership.isReachable(row.node) { return false }
-        // A paused rank is over once the leader has marked it as lost.
+        // A rank that pauses outlives its session; it is over only once marked as lost.
         return record.spec.onPartition != .pause && voids.isExpired(token, of: row.node)
     }
 
@@ -37,7 +37,7 @@ package struct RankContext {
         }.map { .container($0.id, .holdSessions) }
     }
 
-    /// For each rank from 0, the claim that a reachable node holds for an attempt.
+    /// For each rank in order, the row of the reachable node that claimed it for this attempt.
     package func claims(for attempt: FencingToken, of task: TaskRecord) -> [AttemptRow?] {
         var nodes: Set<NodeID> = []
         return (0..<task.spec.rankCount).map { number in

@@ -54,16 +54,16 @@ package struct RankDuty: Sendable {
 
 /// An attempt's result, as determined by the other ranks.
 package enum RankVerdict: Equatable, Sendable {
-    /// All ranks have reported their ends, and rank 0's own end counts.
+    /// All ranks have reported their outcomes, and rank 0's outcome is the attempt's.
     case own
-    /// Another rank failed first; `isWhole` says that all have reported their ends.
+    /// A rank other than 0 failed first; `isWhole` if all ranks have reported their outcomes.
     case failed(ExitStatus, reason: String, isWhole: Bool)
     /// A rank was lost or drained, whatever the exit codes.
     case lost(reason: String)
-    /// No program has started, and no attempt is used.
+    /// No rank's program has started, so this does not count as an attempt.
     case abandoned(reason: String, backoff: Duration)
 
-    /// Whether every rank has a row with its end and its outputs.
+    /// Whether every rank has recorded its outcome and outputs in the task table.
     var isWhole: Bool {
         if case .failed(_, _, let isWhole) = self { isWhole } else { self == .own }
     }
@@ -88,7 +88,7 @@ extension Allocation {
     /// Whether the container exists, and must not start before those of the other ranks do.
     var awaitsRanks: Bool { isCreated && claim.rank.map { $0.step != .cleared } == true }
 
-    /// Whether this rank's container awaits its start; rank 0 may already be running.
+    /// Whether this is a rank above 0 whose container is created but not yet started.
     package var isReadyRank: Bool { spec.owningTask != nil && isCreated && phase == .creating }
 
     /// Whether the rank has its roster; `nil` if the allocation is not a rank.
@@ -103,7 +103,7 @@ extension Allocation {
             ? spec.ranks?.roster?.entries.first?.node : nil
     }
 
-    /// Rank 0's token for this rank's row; on rank 0, `nil` until all ranks have ended.
+    /// Rank 0's fencing token, to record in this rank's row; on rank 0, `nil` until all have ended.
     var servedClaim: FencingToken? {
         claim.rank.flatMap {
             spec.owningTask != nil || $0.verdict?.isWhole == true ? $0.attempt : nil
@@ -138,7 +138,7 @@ extension Allocation {
         }
     }
 
-    /// Defers reporting rank 0's end until there is a verdict; returns whether it did.
+    /// Defers reporting rank 0's exit until the ranks' joint result is known; `true` if deferred.
     mutating func holdsBack(_ event: ContainerEvent) -> Bool {
         guard spec.leadsRanks, phase != .creating, let rank = claim.rank, rank.verdict == nil
         else { return false }
@@ -161,7 +161,7 @@ extension ContainerEvent {
 }
 
 extension Claim {
-    /// Sets up a rank's claim, if it is one; `false` if the claim must be released.
+    /// Sets up the `RankDuty` if the claim is for a rank; `false` if the claim must be released.
     package mutating func serve(_ table: TaskTable, beside live: @autoclosure () -> [Allocation])
         -> Bool
     {

@@ -4,7 +4,7 @@ package import Model
 ///
 /// A length is four bytes, big-endian. No blob is empty, so 0 means that it could not be read.
 package struct BlobBatch {
-    /// A blob's name and its stored bytes.
+    /// A blob's digest and its stored bytes.
     package typealias Blob = (digest: BlobDigest, bytes: [UInt8])
 
     /// The size of a digest and a length.

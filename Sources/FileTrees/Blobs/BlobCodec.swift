@@ -48,7 +48,7 @@ final class BlobCodec {
         }
     }
 
-    /// The stored bytes; `nil` unless compression saves a sixteenth.
+    /// The content as a compressed blob; `nil` unless compression saves a sixteenth.
     private func compressed(_ content: UnsafeRawBufferPointer) -> [UInt8]? {
         if compressor == nil { compressor = ZSTD_createCCtx() }
         guard let compressor else { return nil }

@@ -55,7 +55,7 @@ final class BlobOutlet {
         return digest
     }
 
-    /// Like `put`, but compresses and hashes on any free core; for the pieces of a large file.
+    /// Queues a piece of a large file as a blob, to be compressed and hashed on any free core.
     func queue(_ content: UnsafeRawBufferPointer) throws -> Queued {
         try failure.check()
         room.wait()
@@ -92,7 +92,7 @@ final class BlobOutlet {
         try content.withUnsafeBytes { try put($0) }
     }
 
-    /// The digest that `put` would return.
+    /// The digest that this content would have as a blob; nothing is stored.
     func digest(of content: UnsafeRawBufferPointer) -> BlobDigest {
         BlobDigest(hashing: codec.encode(content))
     }

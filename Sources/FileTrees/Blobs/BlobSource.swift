@@ -13,7 +13,7 @@ package protocol BlobSource {
     /// Whether blobs may be used without checking their digests; `false` by default.
     var isTrusted: Bool { get }
 
-    /// What is known about pages that were read before; `nil` by default.
+    /// The summaries of manifest pages that were read before; `nil` by default.
     var pageCache: PageCache? { get }
 
     /// Lists the blobs that will be requested next, so that the source can prefetch.
@@ -30,7 +30,7 @@ extension BlobSource {
     /// Blobs are verified unless a source says otherwise.
     package var isTrusted: Bool { false }
 
-    /// Every page is read.
+    /// By default there is no cache, so every manifest page is read.
     package var pageCache: PageCache? { nil }
 
     /// Prefetches nothing.

@@ -8,18 +8,19 @@ package struct TreeNews: Equatable, Sendable {
     package let isWhole: Bool
     /// Some of the other nodes that have asked about this tree.
     package let neighbours: [NodeID]
-    /// Keys of the blobs received since the cursor; if `isWhole`, of those sent.
+    /// Digest prefixes of the blobs that the node received since the cursor, or sent if `isWhole`.
     package let keys: [UInt64]
     /// The cursor for the next request; the first request uses 0.
     package let cursor: UInt32
 
     /// The maximum number of neighbours.
     package static let neighboursMax = 12
-    /// The maximum number of keys, enough for 40 GiB.
+    /// The maximum number of blob keys (digest prefixes), enough for 40 GiB.
     package static let keysMax = 32_768
     /// The maximum encoded size.
     package static let sizeBytesMax = 8 * keysMax + 1_024
-    /// The fake root in a news request, whose blob is the tree and whose offset is the cursor.
+    /// The fake tree digest that marks a blob request as one for `TreeNews`; the request's blob
+    /// field then holds the real tree, and its offset the cursor.
     package static let root = BlobDigest(hashing: Array("tree news 1".utf8))
 
     /// Makes news; the defaults are the state before the first request.

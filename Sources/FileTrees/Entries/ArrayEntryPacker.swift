@@ -1,6 +1,6 @@
 package import Model
 
-/// Packs an array's entries into a tree as they come, in the layout of `ArrayEntries`.
+/// Packs the array members' input texts (entries) into a tree, laid out as `ArrayEntries` says.
 ///
 /// Equal entries give an equal tree. After an error of the sink the packer cannot be used again.
 package final class ArrayEntryPacker {
@@ -78,7 +78,7 @@ package final class ArrayEntryPacker {
 }
 
 extension TreePath {
-    /// The file of a page of entries, counted from 0.
+    /// The path of the file that holds this page of an array's entries; pages count from 0.
     init(entriesPage page: Int) {
         self.init(unchecked: Array(ArrayEntries.file(ofPage: page).utf8))
     }

@@ -15,13 +15,13 @@ package final class ArrayEntryReader: Sendable {
     private let recent = Mutex<[Page]>([])
 
     private static let recentCountMax = 8
-    /// Larger pages are not cached.
+    /// The size of the largest page that is cached.
     private static let recentSizeBytesMax = 256 << 10
 
     /// Makes a reader.
     package init() {}
 
-    /// Reads one member's entry; blocks.
+    /// Reads one array member's entry (input text); blocks.
     package func entry(
         _ index: UInt32, in tree: BlobDigest, from source: some BlobSource
     ) throws -> [UInt8] {

@@ -4,7 +4,7 @@ package import Model
 package struct FileListing {
     /// An entry, and where its content is stored.
     package struct Item: Hashable, Sendable {
-        /// The entry; it is written under its key in `items`, not its own path.
+        /// The entry; its path is ignored on writing, in favour of its key in `items`.
         package var entry: TreeEntry
         var extents: [Extent] = []
     }

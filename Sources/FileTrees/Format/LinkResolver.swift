@@ -15,9 +15,9 @@ package struct LinkResolver {
 
     private let target: (TreePath) -> [UInt8]?
 
-    /// Reads links with `target`, which gets a path with resolved parents; `nil` means no link.
+    /// Makes a resolver; `target` reads the link at a path with resolved parents, or returns `nil`.
     ///
-    /// An absolute target stays in the tree if it lies in `/work` or in one of `tops`.
+    /// An absolute link target stays in the tree if it lies in `/work` or in one of `tops`.
     init(tops: [String] = [], target: @escaping (TreePath) -> [UInt8]?) {
         self.target = { path in
             guard let text = target(path) else { return nil }
@@ -65,7 +65,7 @@ package struct LinkResolver {
         return route
     }
 
-    /// The names that follow `/work` in an absolute path; `nil` if it does not begin so.
+    /// The components after `/work` in an absolute path; `nil` if it is not in `/work`.
     static func names(inWork path: [UInt8]) -> [ArraySlice<UInt8>]? {
         let names = path.split(separator: .slash).filter { $0 != [.dot] }
         guard names.first?.elementsEqual(TaskFiles.directory.utf8.dropFirst()) == true else {

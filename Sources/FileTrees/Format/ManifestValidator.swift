@@ -24,7 +24,7 @@ struct ManifestValidator {
         }
     }
 
-    /// Checks a whole page; its summary has checked the records after its first entry.
+    /// Checks a page against earlier pages; `PageSummary` has checked all after its first entry.
     mutating func check(_ page: PageSummary) throws(FileTreeError) {
         if page.continuesFile { try checkIsInFile() }
         var rest = page.size
@@ -36,7 +36,7 @@ struct ManifestValidator {
         if let last = page.last { assume(last) }
     }
 
-    /// Goes on after an entry that is checked elsewhere, so that all its ancestors are folders.
+    /// Resumes validation after an entry that is checked elsewhere, taking its parents as folders.
     mutating func assume(_ entry: TreeEntry) {
         let lowest = entry.kind == .folder ? entry.path : entry.path.parent
         folders = sequence(first: lowest, next: \.parent).prefix { !$0.isRoot }.reversed()

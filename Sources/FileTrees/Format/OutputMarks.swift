@@ -11,9 +11,10 @@ package struct OutputMarks: Hashable, Sendable {
     package var unchanged: Set<TreePath> = []
     /// Outputs that the task did not write: a parent's files, or inputs with a new mode or time.
     ///
-    /// They count as results, but another chunk's or rank's own content wins.
+    /// They count as results, but a version that another chunk or rank wrote takes precedence.
     package var carried: Set<TreePath> = []
-    /// The `carried` files that the task wrote again with the same content; empty past `rewrittenMax`.
+    /// The `carried` files that the task rewrote with identical content; empty if there are more
+    /// than `rewrittenMax`.
     package var rewritten: Set<TreePath> = []
 
     /// The most paths in `rewritten`.
@@ -26,7 +27,7 @@ package struct OutputMarks: Hashable, Sendable {
     /// Marks nothing.
     package init() {}
 
-    /// Reads stored marks; folders of a later release are skipped.
+    /// Reads stored marks, skipping kinds of mark that a later release added.
     package init(_ tree: BlobDigest, from source: some BlobSource) throws {
         try TreeManifest(root: tree, from: source).forEachEntry(from: source) { entry in
             guard entry.kind == .file else { return }

@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// An edit changes few pages, so with a `PageCache` such a pass decodes only those.
 struct PageSummary: Sendable {
-    /// A file that may enter a `TreeSample`; lower ranks win.
+    /// A file that may be chosen for a `TreeSample`; those with the lowest `rank` are.
     typealias Candidate = (rank: Double, fingerprint: UInt64, weight: UInt64)
 
     /// The page's data blobs, each once.
@@ -16,12 +16,12 @@ struct PageSummary: Sendable {
     private(set) var first, last: TreeEntry?
     private(set) var size = TreeProgress()
     private(set) var longestPathSizeBytes = 0
-    /// The page's best candidates, by rank.
+    /// The page's best files for a `TreeSample`, sorted by sampling rank.
     private(set) var candidates: [Candidate] = []
 
     private static let candidateCountMax = 16
 
-    /// Checks the records as far as that needs no earlier page.
+    /// Summarises a page's records, and runs the checks that need no earlier page.
     init(_ records: [ManifestRecord]) throws(FileTreeError) {
         var validator = ManifestValidator(sizeBytes: .max, entryCount: .max)
         var seen: Set<BlobDigest> = []
@@ -65,9 +65,9 @@ package final class PageCache: Sendable {
         var recentSizeBytes = 0
     }
 
-    /// Smaller trees are read quickly, and would push out the pages that matter.
+    /// The fewest pages of a cached tree; smaller ones read quickly, and would evict useful pages.
     static let treePageCountMin = 16
-    /// The memory of one generation: about two million small files.
+    /// The memory limit of each of the two cache generations: about two million small files.
     private static let sizeBytesMax = 16 << 20
 
     private let state = Mutex(Generations())

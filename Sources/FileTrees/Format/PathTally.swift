@@ -18,7 +18,7 @@ package struct PathTally: Hashable, Sendable {
         count += 1
     }
 
-    /// Such as `'out.txt' and 2 more`; `nil` when there is no path.
+    /// The tally for a message, such as `'out.txt' and 2 more`; `nil` when there is no path.
     package var text: String? {
         guard let bytes = first else { return nil }
         // Don't cut inside a UTF-8 character.

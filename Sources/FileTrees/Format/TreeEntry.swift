@@ -14,9 +14,9 @@ package struct TreeEntry: Hashable, Sendable {
     package var path: TreePath
     /// File, folder or link.
     package var kind: TreeEntryKind
-    /// Its permissions and sticky bit.
+    /// The entry's permissions and sticky bit.
     package var mode: UInt32
-    /// Its modification time, since 1970.
+    /// The entry's modification time, since 1970.
     package var modifiedNanoseconds: Int64
     /// A file's size, which is the sum of its extents; filled in by `TreeManifest.forEachEntry`.
     package var sizeBytes: UInt64 = 0

@@ -1,14 +1,14 @@
 package import Model
 
 extension TreeManifest {
-    /// The most bytes that are compared; further files count as different.
+    /// The most bytes of file content compared between trees; further files count as different.
     package static let comparedSizeBytesMax: UInt64 = 16 << 20
 
     /// Finds this tree's files and links whose content is not at the same path in any of `trees`.
     ///
     /// A file that was only appended to counts as present.
     ///
-    /// - Returns: The paths that no later tree has, and those that differ there; both sorted.
+    /// - Returns: The paths that none of `trees` has, and those that differ there; both sorted.
     package func files(
         missingFrom trees: [BlobDigest], where isWanted: (TreePath) -> Bool,
         sourceOf: (BlobDigest) throws -> any BlobSource

@@ -50,7 +50,7 @@ package struct TreeManifest: Sendable {
         return writer.bytes
     }
 
-    /// The data blobs that a page names, each once.
+    /// The data blobs that a manifest page refers to, each once.
     package static func dataBlobs(inPage stored: [UInt8]) throws(FileTreeError) -> [BlobDigest] {
         var seen: Set<BlobDigest> = []
         var blobs: [BlobDigest] = []
@@ -61,7 +61,7 @@ package struct TreeManifest: Sendable {
         return blobs
     }
 
-    /// Lists the data blobs, reading only pages; a blob that several pages name is repeated.
+    /// Lists the data blobs from the manifest alone; a blob used by several pages is repeated.
     package func forEachDataBlob(
         from source: some BlobSource, _ body: (BlobDigest) throws -> Void
     ) throws {

@@ -19,7 +19,7 @@ struct TreeReader {
     private var recent = RecentBlobs<ArraySlice<UInt8>>()
     private var isSelected = false
     private var bytesToSkip: UInt64 = 0
-    /// Cursors over the data already on disk: one for the dry run, one for the read.
+    /// Cursors over the data already on disk: one to plan the prefetch, one for the actual read.
     private var plannedLocal, local: LocalContent?
     /// The record positions, in this batch, of the extents that are available locally.
     private var localPositions: Set<Int> = []
@@ -35,7 +35,7 @@ struct TreeReader {
             sizeBytes: manifest.tree.sizeBytes, entryCount: manifest.tree.entryCount)
     }
 
-    /// Reads only the pages of a delta, which has validated the manifest.
+    /// Reads only the manifest pages that a `TreeDelta` selected and has already validated.
     init(_ delta: TreeDelta, source: any BlobSource) {
         (pages, self.source) = (delta.pages, source)
     }
@@ -72,7 +72,7 @@ struct TreeReader {
         }
     }
 
-    /// Fetches and checks the next page, which the caller has announced.
+    /// Fetches and checks the next manifest page; the caller has already asked to prefetch it.
     mutating func records(inPage page: BlobDigest) throws -> [ManifestRecord] {
         let records = try ManifestPage.records(inBlob: source.verifiedBlob(page), codec: codec)
         for record in records { try validator?.check(record) }

@@ -1,11 +1,11 @@
 /// The commit that a working tree has checked out.
 package struct GitCheckout: Equatable, Sendable {
-    /// The commit's full name.
+    /// The commit's full hash.
     package let commit: String
-    /// Whether tracked files differ from it; files inside submodules are not compared.
+    /// Whether tracked files differ from the commit; files inside submodules are not compared.
     package let hasChanges: Bool
 
-    /// Asks Git, and changes nothing; `nil` outside a repository, or before its first commit.
+    /// Reads the checkout with Git; `nil` outside a repository, or before its first commit.
     package init?(of folder: String, environment: [String: String]) {
         let status = [
             "--no-optional-locks", "status", "--porcelain=v2", "--branch", "--no-ahead-behind",

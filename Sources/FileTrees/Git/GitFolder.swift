@@ -2,7 +2,7 @@ import Glibc
 
 /// The folder in which Git keeps the state of one working tree.
 struct GitFolder {
-    /// Absolute and without links.
+    /// The folder's absolute path, with symbolic links resolved.
     let path: [UInt8]
 
     /// The size limit for reading one of Git's own text files.
@@ -36,7 +36,7 @@ struct GitFolder {
         return file.read(count: Int(status.sizeBytes))
     }
 
-    /// The path that a line names, which may be relative to a folder.
+    /// Parses a line as a path; a relative one starts at `folder`.
     static func path(in line: ArraySlice<UInt8>, from folder: [UInt8]) -> [UInt8] {
         var line = line
         while line.last == .newline || line.last == UInt8(ascii: "\r") { line.removeLast() }

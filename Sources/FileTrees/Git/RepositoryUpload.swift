@@ -4,7 +4,7 @@
 /// sent inside the one `.git`, and the files that refer to them are sent rewritten. No local file
 /// is changed.
 package struct RepositoryUpload {
-    /// A local folder that is sent, and the names in it that are not.
+    /// A local folder to upload, and the entries to omit from it.
     private struct Place {
         let local: [UInt8]
         let destination: TreePath
@@ -94,7 +94,7 @@ package struct RepositoryUpload {
 
     // MARK: Folders
 
-    /// Sends a working tree's folder with all that it refers to, and returns its destination.
+    /// Uploads a worktree's Git folder and all that it refers to; returns its path in the tree.
     @discardableResult
     private mutating func add(_ folder: GitFolder) throws -> TreePath {
         let destination = try place(folder.path)

@@ -4,15 +4,15 @@ import Glibc
 package enum Exclusion: Sendable {
     /// Git ignores the entry, and the upload has no `magpie.toml`.
     case git
-    /// A rule of `.magpieignore` matches it.
+    /// A rule of `.magpieignore` matches the entry.
     case rule
     /// A virtual or conda environment, which is sent separately.
     case environment
-    /// It is a build folder of CMake or Meson that Git ignores.
+    /// The entry is a CMake or Meson build folder that Git ignores.
     case build
     /// A cache folder, which programs regenerate.
     case cache
-    /// Git ignores it, and the user may not read it.
+    /// Git ignores the entry, and the user may not read it.
     case unreadable
 
     private static let cacheNames: Set = ["__pycache__", ".ipynb_checkpoints", ".tox", ".nox"]

@@ -19,7 +19,7 @@ package final class IgnoreContext: Hashable, Sendable {
     private let warnings = Mutex<Set<String>>([])
 
     private let excluded = Mutex<[TreePath: Exclusion]>([:])
-    /// Project paths named in the command, which are sent even if cache or build folders.
+    /// The project paths that occur in the command; even cache or build folders there are sent.
     private let projectPaths: [[UInt8]]?
 
     private static let warningCountMax = 10
@@ -49,7 +49,7 @@ package final class IgnoreContext: Hashable, Sendable {
         excluded.withLock { if $0.count < Self.exclusionCountMax { $0[path] = cause } }
     }
 
-    /// Whether the command names a folder, or something in it.
+    /// Whether the task's command refers to this folder, or to something in it.
     func isNamed(_ folder: [UInt8]) -> Bool {
         projectPaths?.contains { $0.starts(with: folder + [.slash]) } == true
     }
@@ -91,7 +91,7 @@ package final class IgnoreContext: Hashable, Sendable {
         let bases = [environment["XDG_CONFIG_HOME"], environment["HOME"].map { "\($0)/.config" }]
         let base = bases.compactMap { $0 }.first { !$0.isEmpty }
         var answer = Answer(excludesPath: base.map { Array("\($0)/git/ignore".utf8) })
-        // Git hooks set GIT_DIR alone; ignore that, or any subfolder would count as the top.
+        // Ignore a lone GIT_DIR, as Git hooks set: it would make any subfolder the work tree root.
         let isNamed =
             isTop && environment["GIT_DIR"] != nil
             && (environment["GIT_WORK_TREE"] != nil || !isInRepository)

@@ -98,7 +98,7 @@ struct IgnoreFile: Sendable {
 }
 
 extension [IgnoreFile] {
-    /// The verdict of the last file that has one.
+    /// Whether the path is ignored, by the last ignore file with a matching rule; else `nil`.
     func verdict(on names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool? {
         for file in reversed() {
             if let verdict = file.verdict(on: names, isFolder: isFolder) { return verdict }

@@ -2,12 +2,12 @@ import Glibc
 
 /// Decides which entries `--here` sends: by `.magpieignore` first, then by Git's rules.
 ///
-/// In a project, Git only decides which files count as data.
+/// In a project, Git-ignored files are sent too, and only marked as data.
 struct IgnoreRules {
     /// What is done with an entry.
     enum Verdict: Equatable {
         case send
-        /// Send it with a project, although Git ignores it.
+        /// Send the entry although Git ignores it, because the folder is a project.
         case sendIgnored
         case skip
         case exclude(Exclusion)

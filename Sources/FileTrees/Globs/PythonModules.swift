@@ -5,7 +5,7 @@ struct PythonModules {
     /// The real paths of the folders on Python's import path.
     private let folders: [[UInt8]]
 
-    /// `nil` if there are no folders.
+    /// Uses these folders as Python's import path; `nil` if there are none.
     init?(onPath folders: [String]) {
         guard !folders.isEmpty else { return nil }
         self.folders = folders.map { Array($0.utf8) }

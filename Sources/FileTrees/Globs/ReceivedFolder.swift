@@ -3,7 +3,7 @@ import Model
 
 /// The `/work` of a head job, whose received files count as tracked by Git.
 struct ReceivedFolder: Sendable {
-    /// `/work`, or the project's own path if that is how the folder was reached.
+    /// The folder's path: `/work`, or the project's original path if it was reached through that.
     let path: [UInt8]
     /// A time after the files were unpacked, and before the program began.
     private let creation: timespec
@@ -11,7 +11,7 @@ struct ReceivedFolder: Sendable {
     /// Marker files of Python environments, which are sent separately.
     private static let environmentMarks = ["pyvenv.cfg", "conda-meta"]
 
-    /// `nil` outside a task that can submit others, and if the real path `inner` is not in that folder.
+    /// Finds the `/work` that contains the real path `inner`; `nil` if none, or outside a head job.
     init?(around inner: [UInt8]) {
         guard access(TaskClient.folder, F_OK) == 0, let devices = Self.status(Array("/dev".utf8))
         else { return nil }

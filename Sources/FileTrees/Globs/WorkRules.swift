@@ -11,7 +11,7 @@ package final class WorkRules {
 
     private struct Level {
         var path = TreePath.root
-        /// This folder among the task's own files; `inputs` is its lower overlay layer.
+        /// The folder in the task's writable layer; `inputs` is the same folder in the lower layer.
         var own: Descriptor?
         var inputs: Descriptor?
         var gitFiles: [IgnoreFile] = []

@@ -23,7 +23,7 @@ struct BesideNames {
         }
     }
 
-    /// The name for a companion whose main file got an alternative name; otherwise `nil`.
+    /// The name for a companion file, such as a journal, whose main file was renamed; else `nil`.
     func name(following name: [UInt8], in folder: OutputFolder) -> [UInt8]? {
         CompanionSet.split(name).flatMap { main, ending in
             given[folder.localPath(of: main)].map { $0 + ending }

@@ -27,7 +27,7 @@ final class CacheUpdate {
     /// Records the file status of the current entry, once written under its own name.
     func replace(with status: FileStatus) {
         guard var stamp = written.take() else { return }
-        // An edit in this clock tick would keep the ctime, so the mtime must differ from it.
+        // Trust the stamp only if mtime and ctime differ, or an edit in this tick would go unseen.
         let distance = status.modifiedNanoseconds.subtractingReportingOverflow(
             status.changedNanoseconds)
         let isDistinct =

@@ -20,7 +20,7 @@ struct CompanionSet {
     private let main: (name: [UInt8], status: FileStatus)
     private let folder: Descriptor
 
-    /// The set that a name belongs to, or would join; `nil` if the file has nothing beside it.
+    /// Finds the set that this file is or would be in; `nil` without a main file or a companion.
     init?(around name: [UInt8], in folder: Descriptor) {
         func status(of name: [UInt8]) -> FileStatus? {
             folder.status(of: FileName(name)).flatMap { $0.kind == .file ? $0 : nil }

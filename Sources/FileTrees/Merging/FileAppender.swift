@@ -2,8 +2,8 @@ import Glibc
 
 /// Extends downloaded files in place, so that programs that have them open see them grow.
 ///
-/// It writes only to an unchanged file with one link that a download of the same run wrote, and only
-/// if the new version begins with all of its content.
+/// A file qualifies only if this run downloaded it, it is unchanged and has one hard link, and its
+/// content is a prefix of the new version.
 package struct FileAppender {
     private var reader: ItemReader
     private let options: MergeOptions
@@ -66,7 +66,7 @@ package struct FileAppender {
         return true
     }
 
-    /// The status of a local file that may be extended; a database's journal may not.
+    /// The status of the local file if it may be appended to; database journals never may.
     private func shorterVersion(of entry: TreeEntry, at path: [UInt8]) -> FileStatus? {
         guard let status = Descriptor.workingDirectory.status(of: FileName(path)),
             status.kind == .file, status.sizeBytes < entry.sizeBytes, !entry.path.isJournal,
@@ -84,7 +84,7 @@ package struct FileAppender {
         return Checksum(bytes[...]).value == checksum
     }
 
-    /// Writes and records each piece, so that an interrupted download still knows the file as its own.
+    /// Appends bytes and records the new status, so an interrupted download recognises the file.
     private func append(
         _ bytes: ArraySlice<UInt8>, to file: Descriptor, _ before: FileStatus, _ entry: TreeEntry,
         _ path: [UInt8]
@@ -95,7 +95,7 @@ package struct FileAppender {
         {
             failure = .system("write", String(decoding: path, as: UTF8.self))
         }
-        // The ledger refuses a file whose times are equal, as they are if the task wrote in this tick.
+        // Keep the mtime in the past: `DownloadLedger` rejects a file whose mtime equals its ctime.
         futimens(
             file.number,
             FileClock.times(modified: min(entry.modifiedNanoseconds, FileClock.now - 1)))

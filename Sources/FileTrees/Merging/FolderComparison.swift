@@ -13,7 +13,7 @@ package final class FolderComparison {
         package var moved: [TreePath] = []
         /// The backup folder, in `.magpie/replaced`.
         package var place = ""
-        /// The topmost local paths that were not sent, but in which an output replaced a file.
+        /// The topmost local paths that were not uploaded, but where an output overwrote a file.
         package var unsent: [TreePath] = []
         /// Files from older downloads, in folders that were not sent and that the task recreated.
         package var leftovers: [TreePath] = []
@@ -21,10 +21,10 @@ package final class FolderComparison {
 
     /// Keeps backups of the files that merges replaced or deleted.
     package let replaced = ReplacedFiles()
-    /// Whether an input was sent from the same path in the folder.
+    /// Whether an input was uploaded from the same relative path in the local folder.
     package var wasSentInPlace: (TreePath) -> Bool = { _ in false }
 
-    /// How many entries are looked at in the search for leftovers.
+    /// The most entries examined in the search for files left by older downloads.
     private static let searchedCountMax = 200_000
     /// The magic numbers of ELF files and `ar` archives.
     private static let compiledMarks = ["\u{7F}ELF", "!<ar"].map { Array($0.utf8) }
@@ -118,7 +118,8 @@ package final class FolderComparison {
         unsent.insert(top)
     }
 
-    /// A tree's unchanged inputs that were deleted locally, and folders that hold only those.
+    /// The inputs that the task left unchanged but the user has deleted locally, and the folders
+    /// that hold nothing else.
     func removedHere(_ marks: OutputMarks, in manifest: TreeManifest, from source: some BlobSource)
         throws -> Set<TreePath>
     {
@@ -197,7 +198,7 @@ package final class FolderComparison {
         }
     }
 
-    /// Whether this is a companion of a file that stays; it may hold local work.
+    /// Whether this is a journal or other companion of a remaining file, so may hold local work.
     ///
     /// The merge already moved the companions of files that it replaced.
     private func belongsToStayingFile(_ path: TreePath, in parent: OutputFolder) -> Bool {
@@ -206,7 +207,7 @@ package final class FolderComparison {
         return parent.file.status(of: FileName(main.name)) != nil
     }
 
-    /// Whether the file's companion set is in use, or has journal data that was not sent.
+    /// Whether the file or a companion, such as a journal, is in use or has unsent journal data.
     private func isSetNeeded(around path: TreePath, in parent: OutputFolder) -> Bool {
         guard let set = CompanionSet(around: path.name, in: parent.file) else { return false }
         return set.isInUse { wasSent($0) || $0.changedNanoseconds < startNanoseconds }

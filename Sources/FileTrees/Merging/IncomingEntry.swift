@@ -1,6 +1,6 @@
 import Model
 
-/// A file or link of a merge, under its temporary name.
+/// A file or link that a merge has written under a temporary name.
 struct IncomingEntry {
     let new: NewEntry
     /// The entry's final name.

@@ -1,11 +1,11 @@
 import Glibc
 import Model
 
-/// Writes the files of running tasks into a user's folder, so that each can be taken back.
+/// Writes the files of running tasks into a user's folder, so that each write can be undone.
 ///
-/// It makes no conflict copy, and keeps each file that it replaces. After `withdraw`, the merge of the
-/// results therefore leaves the folder as if nothing had come before it. A writer is a task, a rank or
-/// a chunk; all of them must have the same `MergeOptions.author`.
+/// It makes no conflict copies, and backs up each file that it replaces. So after `withdraw`,
+/// merging the final results works as if no interim file had been written. A writer is a task, a
+/// rank or a chunk; all must have the same `MergeOptions.author`.
 package final class InterimFiles {
     /// An entry that was written.
     private struct Record {
@@ -15,7 +15,7 @@ package final class InterimFiles {
         let local: [UInt8]
     }
 
-    /// What the records of one merge share.
+    /// The destination, backup store and author that all entries of one merge share.
     private final class Site {
         let destination: MergeDestination
         let replaced: ReplacedFiles
@@ -27,12 +27,12 @@ package final class InterimFiles {
         }
     }
 
-    /// The backup of a local file; one that `isSpare` would not have been made for a result.
+    /// The backup of a local file; `isSpare` if merging the final results would not have made it.
     private typealias Original = (path: [UInt8], folder: String, isSpare: Bool)
 
     private let origins: FileOrigins
     private var records: [Int: [TreePath: Record]] = [:]
-    // These are keyed by local paths.
+    // The following collections are keyed by local paths.
     private var writers: [[UInt8]: Int] = [:]
     private var originals: [[UInt8]: Original] = [:]
     private var createdFolders: Set<[UInt8]> = []
@@ -42,19 +42,19 @@ package final class InterimFiles {
     /// The largest local file that is backed up by a copy, so that it can grow in place.
     private static let copiedSizeBytesMax: UInt64 = 1 << 30
 
-    /// Begins with no files; `origins` must be that of the merges.
+    /// Starts with no files; `origins` must be the one in each merge's options.
     package init(_ origins: FileOrigins) { self.origins = origins }
 
-    /// The writers that have files here.
+    /// The tasks, ranks or chunks that have interim files in the local folder.
     package var openWriters: Set<Int> { Set(writers.values) }
 
-    /// Names the files that wait for their writer's end, since another version has the name; each once.
+    /// Describes the files newly held back until their task ends, because of a local conflict.
     package func takeWithheld() -> String? {
         defer { untold = PathTally() }
         return untold.text
     }
 
-    /// Writes what has changed since the writer's last merge.
+    /// Writes what a task, rank or chunk (`writer`) has changed since its last merge.
     package func merge(
         _ manifest: TreeManifest, from source: some BlobSource, into path: String, of writer: Int,
         attempt: String?, options: MergeOptions
@@ -98,7 +98,7 @@ package final class InterimFiles {
         try write(due.map(\.record.item.entry.path), of: manifest, source, into: path, options)
     }
 
-    /// Takes back the writer's entries that its newer tree lacks; all of them, if there is no tree.
+    /// Undoes the interim files of a task, rank or chunk (`writer`) that `listing` lacks.
     ///
     /// An earlier attempt's files are backed up, since no program has chosen to delete them.
     package func withdraw(
@@ -107,7 +107,7 @@ package final class InterimFiles {
     ) throws {
         defer { origins.save() }
         try reclaimDatabases(of: writer, note: note)
-        // A file with a new mode goes too, since a merge would keep the mode that it has here.
+        // Also withdraw a file whose mode changed, since a merge would keep its local mode.
         let gone = (records[writer] ?? [:]).filter { path, record in
             let (old, new) = (record.item.entry, listing.items[path]?.entry)
             return new?.kind != old.kind || old.kind == .file && new?.mode != old.mode
@@ -136,7 +136,7 @@ package final class InterimFiles {
         }
     }
 
-    /// Leaves the writer's remaining entries to the merge of its results.
+    /// Stops tracking a task's, rank's or chunk's interim files, leaving them to the final merge.
     package func release(_ writer: Int) {
         for record in (records.removeValue(forKey: writer) ?? [:]).values {
             createdFolders.remove(record.local)
@@ -153,7 +153,8 @@ package final class InterimFiles {
         if record.item.entry.kind != .folder { writers[record.local] = writer }
     }
 
-    /// Whether an entry may be written now; first backs up a file that the results would replace too.
+    /// Whether an entry may be written now; backs up the local file in its way, if the final merge
+    /// would replace that too.
     private func makeRoom(for record: Record, of writer: Int, _ options: MergeOptions) throws
         -> Bool
     {
@@ -182,7 +183,8 @@ package final class InterimFiles {
         untold.add(local.starts(with: "./".utf8) ? Array(local.dropFirst(2)) : local)
     }
 
-    /// Backs up the databases that a reader has changed by applying their journals, and takes them back.
+    /// Backs up the downloaded databases that a local reader changed by replaying their journals,
+    /// and lets merges overwrite them again.
     private func reclaimDatabases(of writer: Int, note: (MergeNote) -> Void) throws {
         let own = records[writer] ?? [:]
         for path in Set(own.keys.compactMap(\.database)).sorted() {
@@ -194,7 +196,7 @@ package final class InterimFiles {
             for record in set {
                 let status = Self.status(of: record.local)
                 if let status, origins.wasDownloaded(status, by: record.site.author) { continue }
-                // The next round writes it again.
+                // Forget the file's content, so that the next merge writes it again.
                 records[writer]?[record.item.entry.path]?.item.extents = []
                 guard status?.kind == .file else { continue }
                 note(.replaced(Self.text(record.local), keptIn: try backUp(record).folder))
@@ -205,7 +207,7 @@ package final class InterimFiles {
         }
     }
 
-    /// Backs up a local file that has not changed since the submission, and makes it the run's own.
+    /// Backs up a local file unchanged since submission, and records it as this run's download.
     private func adopt(_ status: FileStatus, for record: Record, _ options: MergeOptions) throws
         -> Bool
     {
@@ -220,7 +222,7 @@ package final class InterimFiles {
             status.kind == .file && status.sizeBytes < record.item.entry.sizeBytes
             && status.sizeBytes <= Self.copiedSizeBytesMax
         let (path, folder) = try backUp(record, copies: mayGrow)
-        // The ledger needs a ctime other than the mtime, as a hard link leaves it.
+        // Touch the ctime, as a hard link would: `DownloadLedger` rejects one equal to the mtime.
         if mayGrow { chown(FileName(record.local).text, .max, .max) }
         guard let linked = Self.status(of: record.local), linked.sizeBytes == status.sizeBytes,
             linked.modifiedNanoseconds == status.modifiedNanoseconds
@@ -244,7 +246,7 @@ package final class InterimFiles {
         var options = options
         options.isExcluded = { !wanted.contains($0) }
         (options.comparison, options.cache, options.unsynced) = (nil, nil, nil)
-        // A database that is open here still gives a conflict; its copy waits for the results.
+        // A locally open database still conflicts; delete its conflict copy until the final merge.
         options.conflict = { [self, author = options.author] conflict in
             let copy = Array(conflict.savedAs.utf8)
             if let status = Self.status(of: copy), origins.wasDownloaded(status, by: author) {
@@ -265,7 +267,7 @@ package final class InterimFiles {
             below: destination.folder, copies: copies)
     }
 
-    /// Puts a backup in its old place, where any result may replace it.
+    /// Restores a backup to its original path, and marks it as replaceable by any result.
     private func restore(_ original: Original, to local: [UInt8]) -> Bool {
         guard let (parent, name) = try? Self.split(local) else { return false }
         let (backup, temporary) = (FileName(original.path), FileName.temporary())

@@ -37,7 +37,7 @@ struct LocalAccess {
         usualModes.contains(mode) ? mode | 0o022 : mode
     }
 
-    /// Sets the final mode and mtime of a folder created with `creationMode` and owner access.
+    /// Sets the final mode and mtime of a new folder, which was created with full owner access.
     static func settle(folder: Descriptor, as entry: TreeEntry) -> Bool {
         guard let status = folder.rawStatus else { return false }
         let present = status.st_mode & 0o7777
@@ -55,7 +55,7 @@ struct LocalAccess {
         if let owner, fchown(file.number, owner.user, owner.group) != 0,
             fchown(file.number, .max, owner.group) != 0
         {
-            // `chown` failed, so give the file's group no more rights than others.
+            // `chown` failed, so limit the group's permission bits to those of other users.
             mode = mode & ~0o070 | mode & (mode << 3) & 0o070
         }
         return fchmod(file.number, mode) == 0

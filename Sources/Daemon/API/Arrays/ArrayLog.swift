@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// Sends the output of an array's ended chunks: each member whole, in order of index.
+/// Sends the output of an array's ended chunks, one array member after another by index.
 struct ArrayLog: Sendable {
     private let array: TaskID
     private let driver: NodeDriver
@@ -167,7 +167,7 @@ extension ArrayLog {
             if isFramed || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
         }
 
-        /// Flushes the output; plain output cannot carry a notice, so a missing log aborts it.
+        /// Flushes the output; if a log was missing and the reply has no frames to say so, throws.
         mutating func finish(_ write: Response.Write) async throws {
             try await flush(write)
             if !isFramed, let failure { throw failure }

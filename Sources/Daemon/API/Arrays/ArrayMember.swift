@@ -11,12 +11,12 @@ struct ArrayMember: Hashable, Sendable {
     /// The number of members in the chunk.
     let chunkSize: Int
 
-    /// Whether other members run in the same container.
+    /// Whether other array members run in the same container.
     var sharesChunk: Bool { chunkSize > 1 }
     /// The member's user-facing ID.
     var name: MemberID { MemberID(array: "\(chunk.array)", index: index) }
 
-    /// The member as if it were a task; the ID stays the chunk's.
+    /// The array member's status in the form of a task's; it keeps the chunk's ID.
     func status(in chunk: TaskStatus, trace: MemberTrace) -> TaskStatus {
         guard sharesChunk else { return chunk }
         var status = chunk
@@ -69,7 +69,7 @@ struct ArrayMember: Hashable, Sendable {
         case .ended(let end):
             apply(end, to: &status)
             status.state = end.isSuccess ? .complete : end.cause == .stopped ? .canceled : .failed
-            // Not final: if the chunk is restarted, this member runs again.
+            // The result is unconfirmed: if the chunk restarts, this array member runs again.
             (status.isUnconfirmed, status.waitsFor) = (true, nil)
         case .running(let started): status.started = started ?? status.started
         case .passed: break
@@ -103,15 +103,15 @@ extension ArrayMember {
     }
 }
 
-/// A member's progress, as read from its chunk's log.
+/// An array member's progress, as read from its chunk's log.
 enum MemberTrace: Hashable, Sendable {
     /// The log is empty, or cannot be read.
     case unknown
-    /// The log ends with an earlier member.
+    /// The chunk's log has not reached this array member yet.
     case notStarted
-    /// The log ends with this member; the value is its start time, if read.
+    /// This array member is the last to start in the log; the value is its start time, if read.
     case running(WallTime?)
-    /// A later member has started, but the log's record of this one's end was not read.
+    /// A later array member has started, but this one's exit record was not read from the log.
     case passed
     case ended(ChunkLog.End)
 
@@ -127,7 +127,7 @@ enum MemberTrace: Hashable, Sendable {
         }
     }
 
-    /// Whether the trace is complete without reading earlier parts of the log.
+    /// Whether the array member's progress is known without reading earlier parts of the log.
     var isCertain: Bool {
         switch self {
         case .notStarted, .ended, .running(.some): true

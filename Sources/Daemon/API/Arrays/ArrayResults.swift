@@ -7,10 +7,10 @@ struct ArrayResults: Sendable {
     let status: TaskStatus
     /// The chunks whose results this node has, ascending; none is ever removed.
     let ended: [ClosedRange<Int>]
-    /// The members that failed or were lost, once the array has ended and `ended` is final.
+    /// The failed or lost array members; `nil` until the array has ended and all results are here.
     private let finalFailures: MemberIndices?
 
-    /// Waits until `condition` holds, the array ends or `limit` passes, then reads it.
+    /// Reads the array's results once `condition` holds, the array ends or `limit` has passed.
     init(
         of id: TaskID, _ driver: NodeDriver, waitAtMost limit: Duration = .zero,
         until condition: @escaping @Sendable (ArrayResults) -> Bool = { _ in true }

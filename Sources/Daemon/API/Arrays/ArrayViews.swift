@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 
 extension TaskView {
-    /// The view of a member's status, under the member's own ID.
+    /// A copy of this view with the array member's ID and place; unchanged if `member` is `nil`.
     func naming(_ member: ArrayMember?) -> TaskView {
         guard let member else { return self }
         var view = self

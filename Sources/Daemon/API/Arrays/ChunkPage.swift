@@ -3,23 +3,23 @@ import ControlAPI
 import Foundation
 import Model
 
-/// Turns the log of an ended chunk into frames: each member's output, then its end, in order.
+/// Turns an ended chunk's log into frames: each array member's output, then its outcome.
 struct ChunkPage {
     private let status: TaskStatus
     private let chunk: ChunkSpec
     private let query: LogQuery
     /// The log parser; `nil` for a one-member chunk, whose log is plain output.
     private var log: ChunkLog?
-    /// One tail per member, if only the last lines are wanted.
+    /// A filter for each array member's last lines; empty unless the request asks for a tail.
     private var tails: [LineTail] = []
-    /// The position of the first member whose end was not sent.
+    /// The position in the chunk of the first array member whose outcome has not been sent.
     private var current = 0
-    /// The current member's output not yet framed.
+    /// The current array member's output that is not yet encoded as frames.
     private var pending: [LogEntry] = []
     private var frames: [LogFrame] = []
     private var isLogWhole = true
 
-    /// Creates the page of a chunk; `nil` for other tasks.
+    /// Prepares to convert a chunk's log; `nil` if the task is not a chunk.
     init?(_ status: TaskStatus, _ query: LogQuery) {
         guard let chunk = status.spec.chunk else { return nil }
         self.status = status
@@ -30,7 +30,7 @@ struct ChunkPage {
 
     var id: ChunkID { ChunkID(array: chunk.array, number: chunk.number) }
 
-    /// Reads the log once to count each member's lines, if only the last ones are wanted.
+    /// Reads the log once to count each array member's lines, if the request asks for a tail.
     mutating func countLines(in source: LogSource) async throws {
         guard let tail = LineTail(query.start) else { return }
         var tails = Array(repeating: tail, count: chunk.indices.count)
@@ -46,7 +46,7 @@ struct ChunkPage {
 
     /// Converts the log's next excerpt, which was read from `start`, to frames.
     mutating func frames(of excerpt: LogChunk, from start: LogStart) -> [LogFrame] {
-        // A multi-member log records its own gaps.
+        // Check for gaps only in a one-member chunk: larger chunks record gaps in their log.
         if log == nil, excerpt.hasGap(after: start) { noteGap(LogPage.gapNotice, at: 0) }
         for event in Self.events(excerpt.entries, &log) {
             switch event {
@@ -70,7 +70,7 @@ struct ChunkPage {
         if let failure {
             let notice = "the output of indices \(chunk.indices) is incomplete: \(failure)"
             noteGap(notice, at: current)
-            // Members missing from a partial log may still have run.
+            // Array members missing from a partial log may still have run.
             isLogWhole = false
         }
         endMembers(before: chunk.indices.count)

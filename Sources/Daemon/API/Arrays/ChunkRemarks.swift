@@ -1,7 +1,7 @@
 import ControlAPI
 import Model
 
-/// Merges the remarks of an array's chunks into one per cause, naming the first chunks.
+/// Merges the remarks of an array's chunks into one per cause, which lists the first few affected.
 struct ChunkRemarks {
     private struct Tally {
         let first: OutputRemark
@@ -10,7 +10,7 @@ struct ChunkRemarks {
         var pathsDiffer = false
     }
 
-    /// How many chunks a remark names.
+    /// The most chunks that one merged remark lists.
     private static let namedMax = 5
 
     private let array: ArraySpec

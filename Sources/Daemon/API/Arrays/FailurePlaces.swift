@@ -14,7 +14,7 @@ struct FailurePlaces {
 
     private static let shownMax = 4
 
-    /// Unless `isWhole`, only the first page of results is read.
+    /// Tallies the chunks' results: all of them if `isWhole`, else only the first page.
     init(_ results: ChunkResults, isWhole: Bool) {
         results.forEach(below: isWhole ? .max : ResultPage.chunkCount) { chunk in
             guard let node = chunk.node, chunk.kind == .failed || chunk.kind == .complete else {

@@ -1,6 +1,6 @@
 import Model
 
-/// Selects a member's last lines without buffering: one pass counts, a second skips.
+/// Selects an array member's last lines unbuffered: pass one counts, pass two skips the rest.
 struct LineTail: Sendable {
     private let wantedCount: Int
     /// The stream whose lines count; `nil` for both.

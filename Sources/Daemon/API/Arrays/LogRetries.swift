@@ -1,14 +1,15 @@
 import Cluster
 import Model
 
-/// Repeats the failed reads of one reply for a while.
+/// Retries the failed log reads of one API reply for a limited time.
 ///
-/// After an outage a node can know that a chunk has ended before it reaches the nodes that store its log.
+/// After an outage, a node may learn that a chunk has ended before it can reach the nodes that
+/// store the chunk's log.
 struct LogRetries {
     private var end: Instant?
     private var count = 0
 
-    /// The most retries while no node is down; connections may still be recovering.
+    /// The retry limit while all nodes are up, when reads fail only until connections recover.
     private static let settledCountMax = 4
     private static let pause: Duration = .milliseconds(250)
 

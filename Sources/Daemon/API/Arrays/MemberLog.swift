@@ -8,7 +8,7 @@ struct MemberLog: Sendable {
     private let query: LogQuery
     private var log: ChunkLog
     private var tail: LineTail?
-    /// Where to stop unless following: the log's end when the request began.
+    /// Where a request without `follow` stops: the log's end when the request began.
     private var limit: AttemptCursor?
     /// Whether the next read resumes from a cursor inside the member's output.
     private var isResuming = true
@@ -36,7 +36,7 @@ struct MemberLog: Sendable {
         return try await look(end.attempt, .at(.beginning), wait: .zero, keepsTail: true)
     }
 
-    /// Reads until the member has output or ends, or the log is exhausted.
+    /// Reads until the array member has output or ends, or the log is exhausted.
     mutating func look(
         _ attempt: FencingToken?, _ start: LogStart, wait: Duration, keepsTail: Bool = false
     ) async throws -> LogLook {
@@ -74,12 +74,12 @@ struct MemberLog: Sendable {
             tail?.lines(of: $0) ?? [$0]
         }
         let trace = MemberTrace(of: member.position, in: log)
-        // A gap in other members' output does not count for this member.
+        // A gap in other array members' output does not count for this one.
         let isCut = whole.hasGap && !whole.isGapCertain && log.ends[member.position] == nil
         for case .missing(member.position, let size) in events { look.missingBytes += size }
         look.isGapCertain = look.missingBytes > 0 || wasResuming && whole.isGapCertain
         look.hasGap = look.isGapCertain || isCut
-        // Do not end if the cursor has moved to the start of a newer attempt's log.
+        // End the stream with the array member, unless the cursor has moved to a newer attempt.
         if case .ended = trace, whole.cursor.place != .beginning {
             look.chunk.isEnd = true
             if query.number == nil, look.end == nil {
@@ -91,7 +91,7 @@ struct MemberLog: Sendable {
         return look
     }
 
-    /// The member's output, plus the container's diagnostics, which concern all members.
+    /// The array member's output, plus the container's diagnostics, which concern the whole chunk.
     private static func output(of member: ArrayMember, in events: [ChunkLog.Event]) -> [LogEntry] {
         events.compactMap { event in
             switch event {

@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// The rows by which runs are compared: one for a task, or one for each member of an array.
+/// Serves result rows for comparing runs: one for a task, or one for each array member.
 struct RowController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
@@ -122,7 +122,7 @@ struct RowController: Sendable {
                 chunk: id, index: chunk.indices[position], position: position, chunkSize: count)
             let trace = MemberTrace(of: position, in: log, started: started)
             var row = RowView(member.status(in: status, trace: trace))
-            // Without a trace, the times are those of the whole chunk.
+            // Omit the run time if the log lacks this array member's: it would be the chunk's.
             if !trace.isCertain { row.seconds = nil }
             (row.index, row.lastLine, row.logError) = (member.index, lines[position].text, failure)
             return row

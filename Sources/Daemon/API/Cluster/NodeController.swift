@@ -9,7 +9,7 @@ struct NodeController: Sendable {
 
     /// The shortest accepted prefix of a node ID.
     private static let nodePrefixSizeMin = 4
-    /// How many times a drain reply polls for gossip to show the same state.
+    /// The most polls for gossip to show a node's new drain state before the API replies.
     private static let gossipLooksMax = 80
     private static let gossipLookInterval: Duration = .milliseconds(25)
 

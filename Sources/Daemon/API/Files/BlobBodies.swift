@@ -8,7 +8,7 @@ import Synchronization
 
 /// Transfers blobs to and from clients, under one memory limit for all requests.
 final class BlobBodies: Sendable {
-    // Each direction has its own slots, so that slow readers never hold up an upload.
+    // Uploads and downloads have separate transfer slots, so slow readers never block an upload.
     private let uploads: TransferSlots
     private let downloads: TransferSlots
     private let stallMax: TimeAmount
@@ -16,18 +16,18 @@ final class BlobBodies: Sendable {
 
     /// How many blobs, of up to 4 MiB, are in memory for each direction.
     static let slotCount = 8
-    /// How many slots one batch may use for read-ahead, if they are free.
+    /// The most transfer slots that one batch download may use for read-ahead, if they are free.
     private static let readsAheadMax = 4
-    /// How many uploads wait for a slot; each has a read or two in memory.
+    /// The most uploads waiting for a transfer slot; each buffers one or two socket reads.
     static let uploadsWaitingMax = 48
-    /// How many downloads wait for a slot.
+    /// The most downloads that may wait for a transfer slot.
     static let downloadsWaitingMax = 1_024
     /// How long a request waits for a slot.
     static let waitMax: Duration = .seconds(30)
     /// The size of one read from a socket, or one write: about what the kernel buffers for it.
     private static let pieceSizeBytes = 256 << 10
 
-    /// Closes a connection whose transfer stalls for between `stallMax` and twice that.
+    /// Sets up the slots; a stalled transfer is closed after one to two times `stallMax`.
     init(stallMax: TimeAmount = .seconds(20)) {
         self.stallMax = stallMax
         let busy = Refusal(.overloaded, "this node is busy with other file transfers; try again")
@@ -142,7 +142,7 @@ final class BlobBodies: Sendable {
     private func uploadSlot(
         for connection: (any NIOCore.Channel)?
     ) async throws -> TransferSlots.Slot {
-        // Read once per batch: a connection keeps a buffer per read, even while idle.
+        // Allow one read per event loop wake-up: each read's buffer is kept, even while idle.
         connection?.set(.maxMessagesPerRead, value: 1)
         connection?.set(.autoRead, value: false)
         defer { connection?.set(.autoRead, value: true) }

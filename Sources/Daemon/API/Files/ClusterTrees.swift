@@ -23,7 +23,7 @@ struct ClusterTrees: Sendable {
         do throws(BlobError) {
             return try await driver.blobs.store.get(digest, of: tree)
         } catch {
-            // If this node has the whole tree, the blob is not in it, so ask no peer.
+            // This node has the whole tree but not the blob, so no peer has it either.
             if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
                 throw Refusal(error)
             }
@@ -50,7 +50,7 @@ struct ClusterTrees: Sendable {
         return tree
     }
 
-    /// Reads an array member's entry, fetching only the blobs needed; `nil` on failure.
+    /// Reads an array member's input text, fetching only the blobs needed; `nil` on failure.
     func entry(_ index: UInt32, in tree: BlobDigest) async -> String? {
         let source = FetchedBlobs()
         while true {
@@ -79,7 +79,7 @@ struct ClusterTrees: Sendable {
         return outputs
     }
 
-    /// Throws if a retry's version of a data set is neither kept nor on a reachable node.
+    /// Throws if a retry needs a data set version that has expired and is on no reachable node.
     func checkData(of spec: TaskSpec) async throws {
         for mount in spec.data {
             guard let tree = mount.tree?.digest, try await !driver.read({ $0.isDataSet(tree) }),

@@ -18,9 +18,10 @@ struct DataRoom {
         others = all.filter { $0.0 != id }.map(\.1).sorted { $0.roomBytes > $1.roomBytes }
     }
 
-    /// How many copies a set can get, and what to tell the user; throws if the nodes lack room.
+    /// Returns how many copies a data set can get, with warnings; throws if the nodes lack room.
     ///
-    /// `newBytes` is what this node lacks of it, and `formerBytes` the size of the version that it replaces.
+    /// `newBytes` is how much of the set this node lacks, and `formerBytes` the size of the version
+    /// that it replaces.
     func check(sizeBytes: UInt64, newBytes: UInt64, formerBytes: UInt64) throws(Refusal) -> (
         copies: Int, notices: [String]
     ) {
@@ -36,7 +37,7 @@ struct DataRoom {
                         ? "\(larger[0]) and \(larger[1]) have enough, so connect to one of them with --node ssh://HOST"
                         : remedy))
         }
-        // The second node has the former version, but not the part of an interrupted upload.
+        // Assume that the second node has the previous version, but no partly uploaded data.
         let secondBytes = max(newBytes, sizeBytes - min(sizeBytes, formerBytes))
         if let best = others.first, best.roomBytes < secondBytes {
             throw Refusal(

@@ -186,7 +186,7 @@ struct FileController: Sendable {
         return try .json(TreeView(tree))
     }
 
-    /// The files that were sent with a task, or with a member's array.
+    /// The input files of a task or, for an array member, of its array.
     private func inputs(of context: APIContext) async throws -> FileTree {
         let id = try await finder.resolve(MemberID(context.id)?.array ?? context.id)
         _ = try await finder.subject(of: context)

@@ -2,7 +2,7 @@ import Cluster
 import Model
 
 extension NodeDriver {
-    /// How many copy searches run at once; an unresponsive node delays one by 2 s.
+    /// How many trees are searched for at once; an unresponsive node delays a search by 2 s.
     private static let censusWidth = 32
 
     /// Counts the copies of all unfetched results.

@@ -17,14 +17,15 @@ final class TreeRelay: Sendable {
     /// The node that last served each tree, and when.
     private let sources = Mutex<[BlobDigest: (peer: BlobPeer, used: Instant)]>([:])
 
-    /// The nodes that recently served a kept folder, oldest first; `locate` misses these.
+    /// The nodes that recently served a tree from a kept folder, oldest first; a search of the blob
+    /// stores would not find them.
     private let lenders = Mutex<[(tree: BlobDigest, peer: BlobPeer)]>([])
 
     /// How many trees' sources are remembered.
     static let treesMax = 2_048
     /// How long a source is remembered after it served a blob.
     private static let lifetime: Duration = .seconds(30)
-    /// The most searches for holders per read; each finds only those that reply first.
+    /// The most searches for a tree's nodes per read; a search finds only the first to reply.
     private static let searchesMax = 3
 
     init(locate: @escaping Locate, read: @escaping Read) {
@@ -41,7 +42,7 @@ final class TreeRelay: Sendable {
     /// Whether another reachable node stores the tree.
     func hasHolder(of tree: BlobDigest) async throws -> Bool { try await !locate(tree).isEmpty }
 
-    /// Reads a blob from the first holder that can send it.
+    /// Reads a blob from the first node that stores the tree and can send it.
     ///
     /// - Throws: `Refusal`, with `notFound` unless another try may succeed.
     func blob(_ digest: BlobDigest, of tree: BlobDigest) async throws -> [UInt8] {
@@ -99,7 +100,7 @@ final class TreeRelay: Sendable {
 }
 
 extension TreeRelay {
-    /// Finds holders through a node's core, and reads from them over its blob connections.
+    /// Makes a relay that locates trees through the core, and reads over the blob connections.
     convenience init(driver: NodeDriver) {
         self.init(
             locate: { tree in

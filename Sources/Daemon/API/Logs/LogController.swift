@@ -71,13 +71,13 @@ struct LogController: Sendable {
     ) async throws {
         var page = LogPage(query: query, isFramed: isFramed, member: member)
         var last = first
-        // Where to stop: the log's end, looked up only if two reads fall short of it.
+        // The log's end, where to stop; it is looked up only if a second read still has output.
         var end: AttemptCursor?
         while true {
             let buffer = try page.buffer(of: last)
             if buffer.readableBytes > 0 { try await write(buffer) }
             if last.end != nil || page.isPast || Task.isCancelled { return }
-            // A read of a member's output may find only a gap; keep reading then.
+            // Keep reading if a read of an array member's output found only a gap.
             if !query.follows, last.chunk.entries.isEmpty, last.missingBytes == 0 { return }
             let begin = last.cursor
             do {

@@ -42,7 +42,7 @@ struct LogQuery {
     /// The number of the only attempt to read; `nil` for the newest and any later ones.
     var number: Int?
 
-    /// Reads the parameters of a request; arrays and ranks have cursors of their own.
+    /// Parses a log request; `readsCursor` is off for arrays and ranks, which parse their own.
     init(_ parameters: Parameters, readsCursor: Bool = true) throws {
         follows = try parameters.flag("follow")
         hasTimes = try parameters.flag("timestamps")

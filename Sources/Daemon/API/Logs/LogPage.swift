@@ -28,7 +28,7 @@ struct LogPage {
         "the node that has the output is not responding; showing the end of the log from copies "
         + "on other nodes"
 
-    /// The notice for a member of a chunk, whose log says how much is missing.
+    /// The notice that `sizeBytes` of an array member's output are missing.
     static func gapNotice(ofMember index: UInt32, sizeBytes: UInt64) -> String {
         "some output of member \(index) is missing (\(sizeBytes) bytes): \(gapCauses)"
     }
@@ -70,7 +70,8 @@ struct LogPage {
             if !isNewAttempt { try buffer.write(json: LogFrame(cursor: look.cursor.text)) }
         }
         if isNewAttempt {
-            // Send this even without output: after a reconnect the old log may be gone.
+            // Announce the new attempt even without output: after a reconnect, the previous
+            // attempt's log may be gone.
             try buffer.write(json: LogFrame(cursor: look.cursor.text, isNewAttempt: true))
         }
         if let end = look.end {

@@ -9,11 +9,11 @@ struct LogLook: Sendable {
     var hasGap: Bool
     /// Whether output is known to be missing, rather than possibly lost with a node.
     var isGapCertain = true
-    /// How much of a member's output is missing, if its chunk's log says so.
+    /// How many bytes of an array member's output are missing, according to its chunk's log.
     var missingBytes: UInt64 = 0
     /// The task, once it has ended and all its output was read.
     var end: TaskStatus?
-    /// The attempt whose output has ended because it was preempted, and for which task.
+    /// The attempt whose output ended because it was preempted, and the task that preempted it.
     var preemption: (attempt: FencingToken, task: TaskID)?
 }
 
@@ -24,7 +24,7 @@ struct LogSource: Sendable {
     /// The array chunk being read, if any; its log outlives its table row.
     var chunk: ChunkID?
 
-    /// The longest wait for a node that reported an attempt's end to become reachable.
+    /// How long to wait for a node to become reachable after it has reported an attempt's end.
     static let returnTimeMax: Duration = .seconds(15)
 
     /// The fencing token of a started attempt; `name` is the task's name in errors.
@@ -94,7 +94,7 @@ struct LogSource: Sendable {
         return try await driver.task(task, waitAtMost: limit, until: condition)
     }
 
-    /// Rereads a log after the attempt ends: its node may have more than the replica.
+    /// Rereads an ended attempt's log, since the original may be longer than the copy just read.
     private func readRest(_ query: LogQuery, _ attempt: FencingToken?, _ start: LogStart)
         async throws -> LogLook
     {
@@ -120,8 +120,8 @@ struct LogSource: Sendable {
             look.hasGap = look.hasGap || chunk.isCut
             return look
         }
-        // The attempt is over or has not begun: wait for the task's end or next claim. Waiting for
-        // the start could lose output, since nodes keep little for a late reader.
+        // No attempt is running, so wait for the task to end or be claimed again. Waiting until the
+        // program starts could lose output, since nodes keep only the log's tail.
         var known = attempt
         if attempt == nil { known = try await self.status(waitAtMost: .zero) { _ in true }?.token }
         let goesOn: @Sendable (TaskStatus) -> Bool = { [known] in

@@ -22,7 +22,7 @@ extension NodeDriver {
         return part.map { "rank \($0.number) of task \($0.task)" } ?? "task \(id)"
     }
 
-    /// Prefixes a refusal with the rank's name, if the record is a rank.
+    /// Prefixes a refusal with the rank's name, if `id` identifies a rank.
     func renaming(_ id: TaskID, in refusal: Refusal) async throws -> Refusal {
         let name = try await name(of: id)
         guard name != "task \(id)" else { return refusal }

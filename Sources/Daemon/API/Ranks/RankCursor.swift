@@ -2,9 +2,9 @@ import Model
 
 /// A place in the output of each rank of one attempt, as text: `TOKEN_SEGMENT-OFFSET_SEGMENT-OFFSET…`.
 struct RankCursor: Equatable {
-    /// Rank 0's token.
+    /// Rank 0's fencing token, which identifies the attempt.
     let attempt: FencingToken
-    /// Each rank's log position; `nil` until the start of its tail is found.
+    /// Each rank's log position; `nil` until the start of the requested tail is found.
     var places: [LogCursor?]
 
     var text: String {

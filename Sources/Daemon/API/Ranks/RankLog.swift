@@ -11,7 +11,7 @@ struct RankLog: Sendable {
     private let driver: NodeDriver
     /// The read position; `nil` until an attempt has containers.
     private var cursor: RankCursor?
-    /// Keeps lines whole in a reply without frames.
+    /// Keeps different ranks' lines from mixing in a plain-text reply; `nil` with JSON frames.
     private var plainLines: RankLines?
     /// Why output of the present attempt is missing.
     private var failure: Refusal?
@@ -144,7 +144,7 @@ struct RankLog: Sendable {
         if plainLines == nil || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
     }
 
-    /// Sends the last frame; plain output cannot carry a notice, so a failed read aborts it.
+    /// Sends the last frame; after a failed read, aborts a plain-text reply, which can't warn.
     private mutating func finish(with last: LogFrame, _ write: Response.Write) async throws {
         try await send([last], write)
         if plainLines != nil, let failure { throw failure }

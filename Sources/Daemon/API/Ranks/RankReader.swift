@@ -25,7 +25,7 @@ struct RankReader: Sendable {
 
     /// The pause before a rank that has not started, or whose node is away, is asked again.
     private static let retryInterval: Duration = .milliseconds(200)
-    /// How long to wait for an ended rank's unreachable output.
+    /// How long to wait for the output of an ended rank whose node is unreachable.
     private static let absenceMax: Duration = .seconds(20)
 
     init(
@@ -68,7 +68,7 @@ struct RankReader: Sendable {
         }
         place = chunk.next
         let (entries, isPast) = query.filter.apply(to: chunk.entries)
-        // Reaching a replica's end is only a stall: the rank's daemon may be restarting.
+        // The end of a log's copy may not be final: the rank's daemon may be restarting.
         let isStalled = chunk.entries.isEmpty && (found == nil || chunk.isCopy)
         // If the rank's node reported an exit, it should be reachable soon, so wait for it.
         let patience = chunk.isCut ? LogSource.returnTimeMax : .zero

@@ -8,7 +8,7 @@ extension Checkpoint {
 }
 
 extension TaskStatus {
-    /// The checkpoints and set-aside folders that a user can choose from.
+    /// The checkpoints that a user can choose: the newest two, and those that restarts skip.
     var keptCheckpoints: [Checkpoint] {
         [checkpoint, previousCheckpoint].compactMap { $0 } + setAside.map(\.checkpoint)
     }
@@ -34,7 +34,7 @@ extension CheckpointView {
             folder: spec.folder, files: TreeView(checkpoint.tree),
             time: Quantities.text(checkpoint.time), final: checkpoint.isFinal)
         (name, token) = (checkpoint.name, "\(checkpoint.token)")
-        // Add `folder` if `folders` lacks it, as with live sync, where it is all of `/work`.
+        // With live sync, `folder` is all of `/work` and is not in `folders`, so add it.
         folders = (spec.folders.contains(spec.folder) ? [] : [spec.folder]) + spec.folders
     }
 
@@ -52,7 +52,7 @@ extension CheckpointView {
 }
 
 extension CheckpointWarningView {
-    /// The task's checkpoint warning, unless it completed and just emptied the folder.
+    /// The task's checkpoint warning; `nil` if none, or if a complete task only emptied its folder.
     init?(of task: TaskStatus) {
         guard let failure = task.checkpointWarning else { return nil }
         if failure.cause == .empty, task.state == .complete, task.checkpoint != nil { return nil }
@@ -61,7 +61,8 @@ extension CheckpointWarningView {
 }
 
 extension AttemptStartView {
-    /// The attempt's starting checkpoint; `nil` without checkpoints or a container.
+    /// The checkpoint that the attempt started from; `nil` if the task takes no checkpoints or the
+    /// attempt has no container.
     init?(of attempt: AttemptStatus) {
         guard let start = attempt.start else { return nil }
         self.init(

@@ -104,7 +104,7 @@ struct ExecController: Sendable {
                 continue
             }
             let (lines, next) = try encode(answer)
-            // Reread the same offset as a keepalive while writing; this discards nothing.
+            // While the write blocks, keep the session alive by rereading the same offset.
             let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
             try await write(lines)
@@ -183,7 +183,7 @@ struct ExecController: Sendable {
         return .accepted
     }
 
-    /// The owner of the task that a session is in.
+    /// The owner of the task in which an exec or attach session runs.
     func owned(_ session: String) async throws -> Owned {
         let id = try execSession(session).container.task
         let spec = try await driver.read { $0.spec(of: id) }

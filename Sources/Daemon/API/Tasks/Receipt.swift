@@ -16,7 +16,7 @@ struct Receipt: Sendable {
 
     init(for task: TaskID, copies: Int, ack: String?, on node: Node) {
         let report = node.waits(at: NodeDriver.now)
-        // A schedule never waits, so report what would block its runs on every node.
+        // A schedule has no wait reason, so report what would block its runs on every node.
         let reason = report.wait(of: task) ?? report.obstacleEverywhere(to: task)
         wait = reason.flatMap { Self.lastingWaits.contains($0.kind) ? WaitView($0) : nil }
         let members = node.nodes(at: NodeDriver.now).count { $0.state != .left }

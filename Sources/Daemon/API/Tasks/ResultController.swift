@@ -74,7 +74,7 @@ struct ResultController: Sendable {
         return .accepted
     }
 
-    /// This task's ID and, for a retried array, those of the arrays it continues.
+    /// This task's ID and, if it retries an array, the IDs of the earlier arrays.
     private func withEarlierArrays(_ id: TaskID) async throws -> [TaskID] {
         try await driver.read { [id] + ($0.spec(of: id)?.retried.map(\.id) ?? []) }
     }

@@ -88,7 +88,7 @@ struct SubmissionController: Sendable {
         return (id, retry)
     }
 
-    /// Finds a task's or array member's checkpoint by name, even if set aside.
+    /// Finds a task's or array member's checkpoint by name, even one that restarts skip.
     private func checkpoint(named name: String, of task: TaskStatus, _ member: ArrayMember?)
         async throws -> Checkpoint
     {
@@ -108,7 +108,7 @@ struct SubmissionController: Sendable {
                 + "client status \(subject)")
     }
 
-    /// Submits a task; the reply has `notices`, then the node's own.
+    /// Submits a task; the reply lists `notices`, followed by this node's own warnings.
     private func store(
         _ requested: TaskSpec, id: TaskID?, ack: String?, notices: [String], _ context: APIContext
     ) async throws -> Response {

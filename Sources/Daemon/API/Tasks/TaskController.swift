@@ -13,7 +13,7 @@ struct TaskController: Sendable {
 
     /// The longest that one request may wait for a task.
     static let waitMax: Duration = .seconds(60)
-    /// How long to delay reporting a task's end until its log is copied, if it has no files.
+    /// For a task without output files, how long the reply about its end waits for its log's copy.
     private static let logCopyWaitMax: Duration = .seconds(2)
     /// How many times the lock is asked to close an array member, a second apart.
     private static let memberCancelRoundsMax = 10
@@ -43,7 +43,7 @@ struct TaskController: Sendable {
             }
             view = try await self.view(of: task)
         case .member(let member):
-            // Wait until the member's chunk has ended and its outputs are copied.
+            // Wait until the array member's chunk has ended and its outputs are copied.
             let chunk = try await driver.chunk(member.chunk, waitAtMost: limit) { $0.isFinal }
             guard let chunk else { throw Refusal.removed(member.chunk.array) }
             let task = await member.status(in: chunk, driver)
@@ -183,9 +183,9 @@ struct TaskController: Sendable {
         }
     }
 
-    /// Returns once the lock has closed a waiting member, so that it can never start.
+    /// Cancels a waiting array member, and returns once the lock guarantees it can never start.
     private func cancel(_ member: ArrayMember, audit: AuditEntry?) async throws {
-        // Retry: the lock does not reply while a node holds the chunk, which may be released.
+        // Retry: the lock does not reply while a node holds the chunk, but that claim may end.
         for round in 0..<Self.memberCancelRoundsMax {
             try await driver.ask(.cancelMember(member.chunk), audit: round == 0 ? audit : nil)
             let chunk = try await driver.chunk(member.chunk, waitAtMost: .seconds(1)) {
@@ -251,7 +251,7 @@ struct TaskController: Sendable {
 }
 
 extension TaskSubject {
-    /// The task whose wait to explain; for a member, its claimed chunk or else its array.
+    /// The task whose wait is explained; for an array member, its chunk if claimed, else its array.
     fileprivate func waiter(in node: Node) -> TaskID {
         switch self {
         case .task(let id), .array(let id): return id

@@ -2,7 +2,7 @@ import Cluster
 import ControlAPI
 import Model
 
-/// What the ID in a route names.
+/// The task, array or array member that a route's `{id}` refers to.
 enum TaskSubject: Sendable {
     case task(TaskID)
     case array(TaskID)
@@ -39,7 +39,7 @@ struct TaskFinder: Sendable {
         return first
     }
 
-    /// The owner of the task, array or member that `fragment` abbreviates.
+    /// The owner of the task, array or array member whose ID `fragment` abbreviates.
     func owned(_ fragment: String, audit: AuditEntry? = nil) async throws -> Owned {
         let (id, spec, member) = try await find(fragment, audit: audit)
         return Owned(
@@ -47,7 +47,7 @@ struct TaskFinder: Sendable {
             description: "task \(id)", owner: spec.submitter)
     }
 
-    /// The task or array that a request's `{id}` abbreviates, or the member if `_INDEX` follows.
+    /// Resolves a request's `{id}` to a task, an array or, with `_INDEX`, an array member.
     func subject(of context: APIContext) async throws -> TaskSubject {
         let (id, spec, name) = try await find(context.id, audit: context.audit)
         guard let name else { return spec.array == nil ? .task(id) : .array(id) }
@@ -64,7 +64,7 @@ struct TaskFinder: Sendable {
         return .member(member)
     }
 
-    /// The array that a request names; `parts` is the noun for the error message.
+    /// The array that a request refers to; for other tasks, throws that they have no `parts`.
     func array(of context: APIContext, for parts: String) async throws -> TaskID {
         guard case .array(let id) = try await subject(of: context) else {
             throw Refusal(.conflict, "task \(context.id) is not an array, so it has no \(parts)")

@@ -95,7 +95,7 @@ struct TaskRetry: Sendable {
         notices.append("\(starts.count) of \(members.count) members resume from their checkpoints")
     }
 
-    /// Sets the options that the user gave, and names the constraints and resources that they displace.
+    /// Applies the user's option changes, and adds a notice per dropped constraint or resource.
     mutating func apply(_ changes: RetryChanges) throws(InvalidInput) {
         let before = SpecView(spec)
         try changes.apply(to: &spec)
@@ -170,7 +170,7 @@ struct TaskRetry: Sendable {
         }
     }
 
-    /// The dependencies that are still open, that supply files, or that decide which members run.
+    /// The dependencies a retry keeps: those that are unmet, supply files or select array members.
     private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
         // A task that ran had all its dependencies met, even by parents now collected.
         var remaining: [Dependency] = []
@@ -195,11 +195,11 @@ struct TaskRetry: Sendable {
         return remaining
     }
 
-    /// Whether `stored` is this retry from an earlier request, ignoring fields that may change.
+    /// Whether `stored` is this retry, submitted by an earlier request; ignores fields that vary.
     func isRepeated(by stored: TaskSpec) -> Bool {
         var stored = stored
         (stored.dependencies, stored.retried) = (spec.dependencies, spec.retried)
-        // Ignore which checkpoint: a newer one may have arrived since that request.
+        // Ignore the choice of checkpoint: a newer one may have arrived since the first request.
         if stored.checkpoint?.startTrees.isEmpty == spec.checkpoint?.startTrees.isEmpty {
             stored.checkpoint = spec.checkpoint
         }

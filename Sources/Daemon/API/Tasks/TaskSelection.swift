@@ -56,7 +56,7 @@ struct TaskSelection: Hashable, Sendable {
             || search.node != nil || search.isArray != nil || search.isUnfetched
     }
 
-    /// Whether requests with the same selection may share one page.
+    /// Whether the result may be cached for other requests with the same selection.
     var isShared: Bool { allowsStale && window.limit ?? .max <= TaskSelection.sharedCountMax }
 
     func page(in table: TableSnapshot) -> Page {
