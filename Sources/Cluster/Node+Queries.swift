@@ -40,7 +40,7 @@ extension Node {
             }
     }
 
-    /// The name of a member that could run a task, and would kill it instead of pausing it.
+    /// The name of a node that could run the task but cannot freeze it, and so would kill it.
     package func nodeWithoutFreezer(for spec: TaskSpec) -> String? {
         membership.members.first {
             $0.state.isInReach && !NodeAbilities.mayPause($0.metadata)
@@ -117,7 +117,7 @@ extension Node {
         return newest
     }
 
-    /// For each member, why it has not taken a task; empty when there is no such task.
+    /// Each node's reason for not having claimed a task; empty when there is no such task.
     package func why(_ id: TaskID, at now: Instant) -> [NodeVerdict] {
         waits(at: now).verdicts(on: id)
     }
@@ -169,7 +169,7 @@ extension Node {
     /// A chunk's status, from its row or else the array's results; `nil` if there is no such chunk.
     package func chunk(_ id: ChunkID) -> TaskStatus? { table.chunk(id).map(waits(at: nil).status) }
 
-    /// The first of an array's open members whose last checkpoint was not stored, and why.
+    /// The first unfinished array member whose last checkpoint was not stored, and why.
     package func checkpointWarning(ofArray id: TaskID) -> (
         index: UInt32, failure: CheckpointFailure
     )? {
@@ -235,7 +235,7 @@ extension Node {
 
     // MARK: File trees
 
-    /// Whether a task of this submitter names a tree as its inputs, entries, outputs or log.
+    /// Whether a task of this submitter references the tree as its inputs, entries, outputs or log.
     package func isTree(_ tree: BlobDigest, namedBy submitter: String) -> Bool {
         content.trees.index.isNamed(tree, by: submitter)
     }
@@ -243,7 +243,7 @@ extension Node {
     /// A tree's sketch, if a task in the table has one.
     package func sketch(of tree: BlobDigest) -> TreeSketch? { content.trees.index[tree]?.sketch }
 
-    /// Figures for metrics.
+    /// Counts and sizes of this node's file trees, for metrics.
     package var blobCounts: BlobCounts { content.trees.counts }
 
     // MARK: The lock

@@ -24,7 +24,7 @@ extension Node {
         return ClusterHealth(checks)
     }
 
-    /// A list of the unfetched results and the data sets, before their copies are counted.
+    /// The unfetched results and current data sets whose replicas are to be counted.
     package var resultCensus: ResultCensus {
         let sets = Dictionary(
             grouping: dataSets.rows.filter { $0.ending == nil }, by: \.tree.digest)
@@ -96,7 +96,7 @@ extension Node {
         executor.queries.use.ownUse(executor.supervisor, at: now) ?? .zero
     }
 
-    /// GPU readings of this node, and of the peers that answered a recent `nodeUse`.
+    /// GPU readings of this node, and of the peers that answered a recent usage query.
     package func gpus(at now: Instant) -> [NodeID: (readings: [GPUReading], isAwaited: Bool)] {
         executor.queries.use.gpus(at: now).merging([id: (executor.supervisor.devices.gpus, false)])
         { $1 }

@@ -18,7 +18,7 @@ package struct Node: Sendable {
     /// The operator's settings, with the current devices.
     package internal(set) var configuration: NodeConfiguration
 
-    // The targets' components.
+    // The components that hold the rules; `Node` routes between them.
     var membership: Membership
     var lock: LockNode
     var replica: TableReplica
@@ -91,7 +91,7 @@ package struct Node: Sendable {
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
         clock = NodeClock(boot.wallTime, configuration, at: now)
         self.random = random
-        // No tree is known to be stored yet, so there is nothing to do but to index the sets.
+        // Only index the data sets; no tree is known to be stored yet, so no action is needed.
         _ = content.pinData(wall: wallTime, at: now)
         adoptLimits()
     }
@@ -132,7 +132,7 @@ package struct Node: Sendable {
         while content.folders.hasWork, isRunning, !isSuspended {
             perform(content.reviewFolders(replica.table, at: now))
         }
-        // Any event may end the last claim, which a leaving node waits for.
+        // A leaving node waits for its last claim to end, which any event may cause.
         if lifecycle.isHandingOver { continueLeaving() }
         if lifecycle.drain.hasWork, !isSuspended { continueDraining() }
     }

@@ -1,8 +1,8 @@
 package import Model
 
-/// The core of a running daemon; a class, since querying a struct in an optional copies it.
+/// Boxes a running daemon's `Node` in a class, since querying a struct in an optional copies it.
 ///
-/// Reading a class's property copies it too, so even queries take the node `inout`. Such copies
+/// Reading a class's property copies it too, so even queries take the node `inout`. Those copies
 /// took a quarter of the simulator's time.
 package final class RunningNode {
     private var core: Node

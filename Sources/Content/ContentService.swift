@@ -70,7 +70,7 @@ package struct ContentService: Sendable {
         return holders.compactMap { $0 }
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer, unless it is obsolete.
     package mutating func expired(
         _ timer: ContentTimer, _ membership: Membership, _ table: TaskTable, at now: Instant
     )

@@ -11,16 +11,16 @@ package struct FeatureGate: Sendable {
     private static let keyPrefix: UInt8 = 16
     /// The key of a stored flag that says the cluster has had a task with the `pause` policy.
     private static let pauseKey: [UInt8] = [18]
-    /// How many members a refusal names.
+    /// The most node names listed in a refusal.
     private static let namesMax = 16
 
-    /// This node's own level.
+    /// This node's feature level.
     private let level: FeatureLevel
-    /// The members below the current level that have not left and were not evicted.
+    /// The members below the newest feature level that have not left and were not evicted.
     private var older: [MemberInfo] = []
-    /// The highest level that every member has.
+    /// The highest feature level that every member supports.
     private var commonLevel: FeatureLevel
-    /// Each forgotten member's incarnation at that time; a higher one means it returned.
+    /// Each forgotten member's incarnation when it was forgotten; a higher one means it returned.
     private var forgotten: [NodeID: UInt64] = [:]
     /// The reachable peers that have `FeatureLevel.files`, in order of IDs.
     private(set) var peers: [NodeID] = []
@@ -46,7 +46,7 @@ package struct FeatureGate: Sendable {
     /// Whether every member supports a feature level.
     package func isOpen(_ level: FeatureLevel) -> Bool { commonLevel >= level }
 
-    /// The reachable peers that have a level; none when this node lacks it.
+    /// The reachable peers that support a feature level; empty if this node does not.
     package func peers(with level: FeatureLevel) -> [NodeID] {
         guard self.level >= level else { return [] }
         let lacking = Set(older.filter { $0.metadata.features < level }.map(\.id))
@@ -98,7 +98,8 @@ package struct FeatureGate: Sendable {
         }
     }
 
-    /// Raises the minimum level for a `pause` task, which may leave permanent lock entries.
+    /// Raises the feature level required to join if `spec` has the `pause` policy, which may leave
+    /// permanent lock entries.
     package mutating func note(_ spec: TaskSpec) -> [Action] {
         guard spec.onPartition == .pause, floor < .release5 else { return [] }
         floor = .release5
@@ -135,7 +136,7 @@ package struct FeatureGate: Sendable {
 }
 
 extension TaskSpec {
-    /// The level that a node needs to understand the task.
+    /// The feature level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
         guard !livesAtHome, homePaths.isEmpty, data.isEmpty else { return .release6 }
         guard onPartition != .pause, grid.isEmpty, !replacesInWords else { return .release5 }

@@ -24,9 +24,9 @@ package enum APIPaths {
     package static let timeline = "/v1/timeline"
     /// What each submitter has queued and holds now.
     package static let shares = "/v1/shares"
-    /// An array's members in equal groups, each counted by state.
+    /// An array's members, split into groups of equal size, with each group's counts by state.
     package static func members(_ array: String) -> String { "\(task(array))/members" }
-    /// A line for a task, or for each member of an array, by which runs are compared.
+    /// The rows for `client compare`: one for a task, or one for each member of an array.
     package static func rows(_ id: String) -> String { "\(task(id))/rows" }
     /// `POST` with an upgrade to `forwardProtocol`: a TCP connection to a port in a task.
     package static func forward(_ id: String, port: UInt16) -> String {

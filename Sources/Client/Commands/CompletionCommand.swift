@@ -1,7 +1,7 @@
 import ArgumentParser
 import Console
 
-/// `client completion`: prints a shell's completion script, for both names of the client.
+/// `client completion`: prints a shell's completion script for `client` and its alias `magpie`.
 struct CompletionCommand: ParsableCommand {
     enum Kind: String, ExpressibleByArgument, CaseIterable { case bash, zsh, fish }
 

@@ -9,7 +9,9 @@ import Model
 import OperatingSystem
 import Workspace
 
-/// `client slurm`: only help and `env`, since `SlurmTool` runs the tools before parsing.
+/// `client slurm`: provides help and the `env` subcommand.
+///
+/// `SlurmTool` handles `sbatch` and the other tools before ArgumentParser runs.
 struct SlurmCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "slurm", abstract: "Use Slurm's commands and job scripts.",
@@ -58,7 +60,7 @@ struct SlurmEnvCommand: ParsableCommand {
         guard let client = LocalPath("/proc/self/exe").resolved else {
             throw ClientFailure("slurm env: cannot find the client's own file; mount /proc")
         }
-        // Inside a task, use its own links, and don't modify those in a shared home.
+        // In a task, use the container's Slurm symlinks; don't modify those in a shared home.
         let isInTask = LocalPath(TaskClient.slurmCommands).type != nil
         let folder = isInTask ? TaskClient.slurmCommands : try Self.folder(variables)
         let path = variables["PATH"]?.fields(separatedBy: ":") ?? []

@@ -38,7 +38,7 @@ package struct ClientFailure: Error {
 
 /// Ends the client with an exit code, and without a message.
 package struct ClientExit: Error, Equatable {
-    /// The code.
+    /// The exit code.
     package let code: Int32
 
     /// Creates the error from an exit code.

@@ -2,7 +2,7 @@ import CShims
 import Glibc
 package import OperatingSystem
 
-/// Descriptors whose failures end the client.
+/// Descriptor operations that throw `ClientFailure`, with a message for the user.
 extension Descriptor {
     /// Wraps a system call's descriptor and sets close-on-exec; throws if the call failed.
     package convenience init(_ number: Int32, to action: @autoclosure () -> String) throws {
@@ -23,7 +23,7 @@ extension Descriptor {
         }
     }
 
-    /// A pipe; a failure is worded for the user.
+    /// Creates a pipe; throws an error with a user-facing message on failure.
     package static func makePipe() throws -> (reader: Descriptor, writer: Descriptor) {
         do { return try pipe() } catch { throw ClientFailure(errno: error.code, to: "make a pipe") }
     }

@@ -3,7 +3,7 @@ import Model
 
 /// Formats GPUs and their use.
 package enum GPUText {
-    /// Such as `4 × A100 80G`; `nil` unless the models are known.
+    /// Summarizes the GPUs, as in `4 × A100 80G`; `nil` unless their models are known.
     package static func summary(_ gpus: [GPUView]) -> String? {
         let kinds = gpus.compactMap { gpu in
             gpu.model.map { $0 + (gpu.memory.map { " \(($0 + 1 << 29) >> 30)G" } ?? "") }
@@ -13,7 +13,7 @@ package enum GPUText {
             separator: ", ")
     }
 
-    /// A row for each card; a node that does not describe its cards gets one for all.
+    /// A table with a row per GPU; a node that reports no GPU details gets a single row.
     package static func table(of nodes: [NodeView], shortensIDs: Bool = false) -> Table {
         var table = Table(header: ["NODE", "GPU", "MODEL", "MEMORY", "USE", "USED BY"])
         for node in nodes where node.state.isMember {

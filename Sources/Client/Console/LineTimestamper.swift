@@ -2,10 +2,10 @@
 package struct LineTimestamper {
     private var lines: [[UInt8]] = [[], []]
 
-    /// A line that is longer than this is shown in parts, in bytes.
+    /// The most bytes of a line that are buffered; a longer line is printed in parts.
     static let lineSizeBytesMax = 64 << 10
 
-    /// Begins at the start of a line.
+    /// Creates a timestamper with empty buffers.
     package init() {}
 
     /// Adds output of one stream, read at `time`.

@@ -10,13 +10,13 @@ package struct LocalPath {
     /// The path for system calls.
     package let path: String
 
-    /// Names a path that is absolute or relative to `folder`.
+    /// Creates a path from `text`, which is absolute or relative to `folder`.
     package init(_ text: String, in folder: String = ".") {
         self.text = text
         path = text.isAbsolutePath || text.isEmpty || folder == "." ? text : "\(folder)/\(text)"
     }
 
-    /// The user's folder that an XDG variable names, or else its `usual` place in the home folder.
+    /// The folder in the XDG variable `name`, or else the default, `usual`, below `$HOME`.
     package static func base(_ name: String, or usual: String, _ variables: [String: String])
         -> String?
     {
@@ -80,7 +80,7 @@ package struct LocalPath {
         return way.hasPrefix("-") ? "./\(way)" : way.nonEmpty ?? "."
     }
 
-    /// An absolute path without its last name.
+    /// The parent folder of this absolute path.
     package var parent: LocalPath { LocalPath("/" + names.dropLast().joined(separator: "/")) }
 
     /// An absolute path, and then each folder above it.

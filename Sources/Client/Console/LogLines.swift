@@ -9,7 +9,7 @@ package struct LogLines {
     private var stamps: LineTimestamper?
     private let isTagged: Bool
     private let urgentRank: Int?
-    /// Standard output and standard error of the ranks.
+    /// The mergers of all ranks' lines: one for standard output, one for standard error.
     private var merged = [RankLines(), RankLines()]
 
     /// Creates a formatter; `urgentRank` is not line-buffered, so that its prompts appear.
@@ -18,7 +18,7 @@ package struct LogLines {
         (self.isTagged, self.urgentRank) = (isTagged, urgentRank)
     }
 
-    /// What can be printed after one more frame.
+    /// Adds a frame, and returns the output that is now ready to print.
     package mutating func take(_ frame: LogFrame) -> [Piece] {
         guard let data = frame.data else {
             return frame.isNewAttempt == true ? finishRanks(endsLine: true) : []

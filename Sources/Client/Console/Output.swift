@@ -43,7 +43,7 @@ package enum Output {
     /// Writes one line with its control characters escaped; a failure is reported at the exit.
     package static func line(_ text: String) { try? line(text, isFollowed: false) }
 
-    /// Writes each text as by `line`.
+    /// Writes each text as one line, with its control characters escaped.
     package static func lines(_ texts: [String]) { texts.forEach(line) }
 
     /// Writes JSON; a failure is reported at the exit.

@@ -1,6 +1,6 @@
 /// The text of a progress bar: `uploading [=====>    ] 12 MiB of 40 MiB, 8.0 MiB/s, 0:04 left`.
 package struct ProgressLine {
-    /// What is being done, in ASCII.
+    /// The activity shown before the bar, such as `uploading`; ASCII only.
     var label: String
     var doneBytes: UInt64 = 0
     /// The total size; if `nil` (unknown), the line has no bar and no time.
@@ -10,7 +10,7 @@ package struct ProgressLine {
     /// The space kept for the figures, so that the bar's width does not change with them.
     private static let figuresColumns = 44
     private static let barColumns = 8...40
-    /// Longer estimates are not shown.
+    /// The longest estimate of remaining time that is shown.
     private static let secondsLeftMax = 100.0 * 3_600
 
     /// The line for a terminal of this width.
@@ -73,7 +73,7 @@ struct TransferRate {
         samples = samples.suffix(TransferRate.samplesMax - 1) + [(bytes, time)]
     }
 
-    /// Zero until there are two samples.
+    /// The transfer rate; zero until there are two samples.
     var bytesPerSecond: Double {
         guard let first = samples.first, let last = samples.last, last.time > first.time else {
             return 0

@@ -14,7 +14,7 @@ package enum Shell {
         return "'\(word.fields(separatedBy: "'").joined(separator: #"'\''"#))'"
     }
 
-    /// The words as one line.
+    /// Joins the words into one command line, quoting them as needed.
     package static func line(_ words: [String]) -> String {
         words.map(quoted).joined(separator: " ")
     }

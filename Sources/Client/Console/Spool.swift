@@ -23,7 +23,7 @@ package final class Spool: @unchecked Sendable {
         ProcessInfo.processInfo.environment["TMPDIR"]?.nonEmpty ?? "/tmp"
     }
 
-    /// Begins empty, and in memory.
+    /// Creates an empty spool, without a file yet.
     package init() {}
 
     /// Adds a record, which has no NUL byte.

@@ -1,8 +1,8 @@
 package import Secrets
 
-/// Reads the part of TOML that our files need: tables, and keys with a value or a list of values.
+/// Parses the subset of TOML that our files need: tables, and keys with a value or a list.
 ///
-/// Every value is text, and may do without quotes, as in the daemon's configuration files.
+/// Every value is a string, and quotes are optional, as in the daemon's configuration files.
 package struct TOMLReader {
     /// A value, or an item of a list.
     package struct Value: Equatable {
@@ -141,7 +141,7 @@ package struct TOMLReader {
         if rest.first == "#" { rest = rest.drop { $0 != "\n" } }
     }
 
-    /// Returns whether any text follows the empty lines.
+    /// Skips empty lines, and returns whether any text follows.
     private mutating func skipEmptyLines() -> Bool {
         while take("\n") { line += 1 }
         return !rest.isEmpty

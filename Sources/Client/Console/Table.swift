@@ -6,7 +6,7 @@ package struct Table {
     /// The cells, with the header first.
     package var rows: [[String]]
 
-    /// Begins with the header alone.
+    /// Creates a table with only a header row.
     package init(header: [String]) {
         rows = [header]
     }
@@ -42,7 +42,7 @@ package enum Fields {
 
     private static let labelWidth = 12
 
-    /// Aligns the values.
+    /// Formats the fields as lines, with their values aligned.
     package static func lines(of fields: [Field]) -> [String] {
         fields.compactMap { label, value in
             guard let value, !value.isEmpty else { return nil }

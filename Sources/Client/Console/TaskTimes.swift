@@ -37,14 +37,14 @@ package enum DurationText {
         time > now ? "in \(precise(time - now))" : "\(rough(now - time)) ago"
     }
 
-    /// The largest unit alone, such as `3h`.
+    /// Formats a duration in its largest unit only, such as `3h`.
     package static func rough(_ duration: Duration) -> String {
         let seconds = duration.components.seconds
         guard let unit = units.first(where: { seconds >= $0.seconds }) else { return "0s" }
         return "\(seconds / unit.seconds)\(unit.symbol)"
     }
 
-    /// Two units, such as `3h05m`, or tenths of a second below ten seconds.
+    /// Formats a duration in two units, such as `3h05m`; below 10 s, in tenths of a second.
     package static func precise(_ duration: Duration) -> String {
         let seconds = duration.components.seconds
         guard seconds >= 10 else { return String(format: "%.1fs", max(duration / .seconds(1), 0)) }

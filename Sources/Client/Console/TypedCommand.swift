@@ -20,7 +20,7 @@ package struct TypedCommand: Sendable {
     /// This process's command line, if it submits a task.
     package static var current: TypedCommand? { own.withLock { $0 } }
 
-    /// Notes that this process's arguments end with a task's command.
+    /// Records this process's command line, which ends with the task's `command`.
     package static func note(command: [String]) {
         var words = Array(CommandLine.arguments.dropLast(command.count))
         guard CommandLine.arguments == words + command, let program = words.first,
@@ -30,7 +30,7 @@ package struct TypedCommand: Sendable {
         own.withLock { $0 = TypedCommand(invocation: words, command: command) }
     }
 
-    /// Notes how to find the variables that were set for this command alone.
+    /// Stores a closure that finds the `KEY=VALUE` assignments typed in front of the command.
     package static func note(settings: @escaping @Sendable () -> [String]) {
         own.withLock { $0?.settings = settings }
     }
@@ -52,7 +52,7 @@ package struct TypedCommand: Sendable {
         return (pairs.map { "\($0.key)=\(Shell.quoted($0.value))" } + words).joined(separator: " ")
     }
 
-    /// The hint that shows the line with more options, which are quoted already.
+    /// A hint that repeats the command line with already quoted `options` added; `nil` if too long.
     package func example(adding options: [String] = []) -> String? {
         let line = ([start] + options + [Shell.line(command)]).joined(separator: " ")
         return line.count > Self.lengthMax ? nil : "for example: \(line)"

@@ -3,7 +3,7 @@ import Foundation
 
 /// Formats tasks' resource usage.
 package enum UsageText {
-    /// One line about a task that has ended.
+    /// A one-line summary of an ended task's resource usage.
     package static func line(_ usage: UsageView) -> String {
         let peak = usage.memoryPeak > 0 ? ", \(bytes(usage.memoryPeak)) of peak memory" : ""
         return "used \(seconds(usage.cpuSeconds)) of CPU time\(peak), read "
@@ -20,12 +20,12 @@ package enum UsageText {
         String(format: seconds < 10 ? "%.2f s" : "%.0f s", seconds)
     }
 
-    /// Such as `1.2 GiB in 3 entries`.
+    /// Formats a tree's size, as in `1.2 GiB in 3 entries`.
     package static func size(_ tree: TreeView) -> String {
         size(bytes: tree.sizeBytes, entries: tree.entries)
     }
 
-    /// Such as `1.2 GiB in 3 entries`.
+    /// Formats a size and an entry count, as in `1.2 GiB in 3 entries`.
     package static func size(bytes: UInt64, entries: UInt64) -> String {
         "\(Self.bytes(bytes)) in \(entries == 1 ? "1 entry" : "\(entries) entries")"
     }

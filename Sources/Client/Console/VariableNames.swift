@@ -46,7 +46,7 @@ package enum VariableNames {
             && !["", "lo", "=lo", "all"].contains(value)
     }
 
-    /// Whether a variable is named like a secret, or holds a login.
+    /// Whether a variable's name or value suggests a secret, such as a URL with a password.
     package static func isSecret(_ name: String, value: String) -> Bool {
         let host = value.firstRange(of: "://").map { value[$0.upperBound...].prefix { $0 != "/" } }
         let lower = value.lowercased()

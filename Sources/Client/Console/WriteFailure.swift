@@ -11,7 +11,7 @@ package struct WriteFailure: Error, Equatable {
     /// The exit code of a program that SIGPIPE has ended.
     package static let closedPipeExitCode = 128 + SIGPIPE
 
-    /// Whether the reader has gone, as `head` does; that is no error of the client.
+    /// Whether the reader closed the pipe, as `head` does, which is not a client error.
     package var isClosedPipe: Bool { code == EPIPE || code == ECONNRESET }
 
     /// The stream and the cause.

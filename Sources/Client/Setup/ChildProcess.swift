@@ -12,7 +12,7 @@ final class ChildProcess {
     private var unread: [UInt8] = []
     private var errorBytes: [UInt8] = []
 
-    /// The I/O timeout; longer than any timeout in the agent's own steps.
+    /// The I/O timeout; longer than any timeout in the remote agent (`daemon host agent`).
     static let silenceMax: Duration = .seconds(600)
     private static let lineSizeBytesMax = 16 << 20
     private static let errorSizeBytesMax = 8 << 10

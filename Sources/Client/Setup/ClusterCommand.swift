@@ -14,7 +14,7 @@ package struct ClusterCommand: ParsableCommand {
             """,
         subcommands: [ClusterUpCommand.self, ClusterStatusCommand.self, ClusterDownCommand.self])
 
-    /// For ArgumentParser.
+    /// Creates the command; ArgumentParser requires this initializer.
     package init() {}
 }
 

@@ -93,8 +93,8 @@ struct ClusterDownCommand: ParsableCommand {
         let gone = hosts.filter { $0.failure == nil || force && $0.facts == nil }
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
-            // Also forget other logins to a removed host, but only if it ran a cluster member.
-            // Otherwise they may have nodes of their own.
+            // If a removed host ran a cluster member, also forget its entries under other user
+            // names. If it did not, those users may run nodes of their own there.
             return !gone.contains {
                 $0.host == host
                     || $0.report?.cluster != nil && $0.host.host == host?.host

@@ -18,7 +18,7 @@ struct ClusterPlan {
         case keep
         /// Start a member that is down.
         case start
-        /// Give a running member another build, service or options.
+        /// Restart a running node to change its build, service or options.
         case restart
         case bootstrap
         case join
@@ -27,14 +27,14 @@ struct ClusterPlan {
 
     typealias Host = (name: String, state: HostState)
 
-    /// One for each of the hosts, in their order.
+    /// The step planned for each host, in the order of the hosts.
     let steps: [Step]
     let build: BuildStamp
 
-    /// Plans for `hosts`.
+    /// Plans a step for each of `hosts`.
     ///
-    /// `others` are hosts of the saved cluster, which stay as they are. `isSeparate` means that the
-    /// user wants a new cluster even if unnamed hosts have nodes.
+    /// `others` are the saved cluster's remaining hosts, which are not changed. `isSeparate` asks
+    /// for a new cluster even if hosts that the user did not list have nodes.
     init(_ hosts: [Host], others: [Host] = [], build: BuildStamp, isSeparate: Bool = false) throws {
         let members = (hosts + others).filter { $0.state.report?.cluster != nil }
         try Self.check(members, build)
@@ -60,7 +60,7 @@ struct ClusterPlan {
         }
     }
 
-    /// The names of the live members that are none of these hosts.
+    /// The names of the cluster's live nodes that run on none of the hosts in `reports`.
     static func otherMembers(than reports: [HostReport]) -> [String] {
         let own = Set(reports.compactMap(\.nodeID))
         let others = reports.flatMap(\.members).filter {
@@ -82,7 +82,7 @@ struct ClusterPlan {
             && rest.contains { $0.state != .dead }
     }
 
-    /// A step in words.
+    /// Describes a planned step for the user.
     func describe(_ step: Step, _ report: HostReport?) -> String {
         var parts: [String]
         switch step {

@@ -21,7 +21,7 @@ struct ClusterSpec {
     private(set) var additions: HostOptions = [:]
     var isRootless = false
 
-    /// The options in which nodes must differ.
+    /// The options whose value must be different on each node.
     private static let individual = ["name", "advertise"]
 
     init() {}
@@ -53,7 +53,7 @@ struct ClusterSpec {
         }
     }
 
-    /// Takes the values of `--set`.
+    /// Adds the settings given with `--set`.
     mutating func add(assignments: [String]) {
         var given: HostOptions = [:]
         for assignment in assignments {
@@ -77,7 +77,7 @@ struct ClusterSpec {
         }
     }
 
-    /// Appends the `+=` values to each option's new value, or else to its `present` one.
+    /// Appends the `--set NAME+=VALUE` values to the host's requested, or else `present`, options.
     mutating func extend(_ present: HostOptions, of host: SSHHost) {
         for (option, added) in additions {
             let old = options(of: host)[option] ?? present[option] ?? []
@@ -135,7 +135,7 @@ struct ClusterSpec {
         }
     }
 
-    /// The host that a table names, with or without its user and port.
+    /// The entry of `hosts` that a TOML table heading refers to; user and port may be omitted.
     private func listed(_ parts: ArraySlice<String>, line: Int) throws(TOMLReader.Failure)
         -> SSHHost
     {

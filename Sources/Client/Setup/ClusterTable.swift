@@ -26,7 +26,7 @@ struct ClusterTable {
     private let health: HealthView?
     private let unlisted: [String]
 
-    /// `isWhole` means that the user expects these hosts to be the whole cluster.
+    /// Builds the table; `isWhole` means that the user expects these hosts to be the whole cluster.
     init(_ hosts: HostGroup, isWhole: Bool) {
         unlisted =
             isWhole && !hosts.haveFailed
@@ -96,7 +96,7 @@ struct ClusterTable {
         return Array(parts.joined(separator: [""]))
     }
 
-    /// Each distinct text, prefixed by the hosts that have it.
+    /// One line for each distinct message in the rows, prefixed by the hosts that it applies to.
     private func grouped(_ texts: (Row) -> [String]) -> [String] {
         var seen: Set<String> = []
         return rows.flatMap(texts).filter { seen.insert($0).inserted }.map { text in

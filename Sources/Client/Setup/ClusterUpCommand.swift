@@ -100,7 +100,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         return spec
     }
 
-    /// Finds a node's saved host, which may have a user, a port or another name than the node.
+    /// Finds the saved ssh host of the node `name`; its ssh address may differ from that name.
     private static func savedHost(ofNode name: String) async throws -> SSHHost? {
         let saved = try SavedCluster().hosts()
         guard (try? SSHHost(name))?.host == name, !saved.contains(where: { "\($0)" == name })
@@ -191,8 +191,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
         let members = hosts.filter { $0.report?.cluster == cluster }.map(\.host.node)
         let isSame = former.contains(where: members.contains)
         let kept = former.filter { node in
-            // A saved name that got no ssh session is an alias of a listed host. Drop it if no host
-            // failed.
+            // A saved host without an ssh session is an alias of another host in this run. Drop it,
+            // unless some host failed.
             let session = hosts.first { $0.host.node == node }
             let isUnknown =
                 session.map { $0.report == nil && $0.failure != nil } ?? hosts.haveFailed

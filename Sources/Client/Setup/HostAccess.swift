@@ -19,7 +19,7 @@ struct HostAccess {
         givenPassword = readsPassword ? try SecretInput.password(prompt: "sudo password: ") : nil
     }
 
-    /// Logs in to `hosts`, skipping aliases of `known` ones; with `installs`, they get a build.
+    /// Logs in to `hosts`, skipping aliases of `known`; `installs` means a build will be installed.
     func open(
         _ hosts: [SSHHost], installs: Bool, onlyLooks: Bool = false, beside known: HostGroup = []
     ) throws -> HostGroup {
@@ -44,7 +44,7 @@ struct HostAccess {
             }
             if installs { session.failure = facts.obstacle }
         }
-        // Apply `--rootless` only to named hosts, or it would hide root's nodes on others.
+        // Apply `--rootless` only to hosts the user listed; elsewhere it would hide root's nodes.
         let wantsRootless = wantsRootless && known.isEmpty
         let mayObserve = onlyLooks && givenPassword == nil
         group.each { session in

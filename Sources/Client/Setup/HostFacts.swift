@@ -23,7 +23,7 @@ struct HostFacts {
     var address: String {
         String(values["connection"]?.split(separator: " ").dropFirst(2).first ?? "")
     }
-    /// Equal for two names of one machine.
+    /// Identifies the machine, so that two host names for the same machine can be detected.
     var machine: String { values["machine"] ?? "" }
     var hostName: Substring { machine.prefix { $0 != " " } }
     /// Identifies the home folder; equal for hosts that share it, and rarely for others.

@@ -34,7 +34,7 @@ extension HostGroup {
         running.wait()
     }
 
-    /// Gets the first report of each host that has an agent.
+    /// Asks each host's running agent (`daemon host agent`) for its first report.
     func inspect(for spec: ClusterSpec = ClusterSpec(), locks: Bool) {
         let ready = filter(\.hasAgent)
         if locks {

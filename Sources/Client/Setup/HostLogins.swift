@@ -4,11 +4,11 @@ import Glibc
 
 /// Logs in to hosts: in parallel where ssh does not prompt, and one at a time where it does.
 ///
-/// One login goes through each jump host first, so that a refusal is not repeated for each host.
+/// Each jump host is first tried with a single login, so that a refusal isn't repeated per host.
 final class HostLogins {
     private var shared: [Gateway: SharedGateway] = [:]
 
-    /// By default, a jump host's sshd starts to drop connections at ten pending logins.
+    /// The most concurrent logins; by default, a jump host's sshd starts dropping them at ten.
     private static let loginsMax = 8
 
     func connect(_ group: HostGroup) {

@@ -61,7 +61,7 @@ enum HostScript {
         [ -e "$build/BUILD" ]
         """#
 
-    /// Succeeds if the build of root's node supports `observe`; an older agent fails.
+    /// Selects the build of the node that root runs; fails if it is too old for `observe` requests.
     static let chooseObserver = #"""
         build=/opt/magpie/hosts/local/build; echo '{"dial":{"_0":[]}}' | "$build/daemon" host agent
         """#
@@ -106,7 +106,7 @@ enum HostScript {
             rmdir "$base/builds" "$base"
         """#
 
-    /// Starts the agent; agents before 0.6.0 ignore `no-doctor`.
+    /// The script that starts `daemon host agent`; versions before 0.6.0 ignore `no-doctor`.
     static func agent(_ facts: HostFacts, checksFitness: Bool) -> String {
         let words = ([facts.user, facts.address] + (checksFitness ? [] : ["no-doctor"]))
             .map { "'\($0.replacing("'", with: #"'\''"#))'" }

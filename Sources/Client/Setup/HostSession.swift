@@ -8,18 +8,18 @@ import ControlAPI
 final class HostSession: @unchecked Sendable {
     let host: SSHHost
     private(set) var facts: HostFacts?
-    /// `nil` until the shell has the privileges that the node needs.
+    /// Whether the host's node runs as root; `nil` until the shell has the privileges it needs.
     private(set) var isRoot: Bool?
     private(set) var hasAgent = false
     private(set) var report: HostReport?
     /// The error after which this host is skipped.
     var failure: String?
-    /// Why the latest login was refused, while a prompt may still help.
+    /// Why the latest login was refused, if a retry with prompts may still succeed.
     var refusal: SSHRefusal?
-    /// The jump host or proxy; also `nil` if it was not looked up.
+    /// The host's jump host or proxy; `nil` if there is none, or it was not looked up.
     var gateway: Gateway?
     private var connection: HostShell?
-    /// Whether it is certain, without a report, that the host has no node.
+    /// Whether the shell's checks alone have shown that the host has no node.
     private var isEmpty = false
 
     /// The disk space that must stay free after installing, for the node's first data.
@@ -71,7 +71,7 @@ final class HostSession: @unchecked Sendable {
         try settle(isRoot: false)
     }
 
-    /// Inspects root's node without privileges; returns whether its build supports that.
+    /// Inspects a node that root runs, without sudo; returns `false` if its build is too old.
     private func observe() throws -> Bool {
         guard try shell.run(HostScript.chooseObserver).succeeded else { return false }
         isRoot = true
@@ -90,7 +90,7 @@ final class HostSession: @unchecked Sendable {
 
     // MARK: Programs
 
-    /// Copies the build unless it is there, and chooses it for the agent.
+    /// Copies the build to the host if it is missing, and selects it to run `daemon host agent`.
     func install(_ build: ShippedBuild, keeps: Bool = true) throws {
         guard try !shell.run(HostScript.choose(build.stamp)).succeeded else { return }
         let disk = try shell.run(HostScript.room).required(to: "make room for the programs")
@@ -129,7 +129,7 @@ final class HostSession: @unchecked Sendable {
 
     // MARK: The agent
 
-    /// Starts the agent of the chosen build; without `checksFitness`, it does not run `daemon doctor`.
+    /// Starts the selected build's `daemon host agent`; `checksFitness` enables `daemon doctor`.
     func startAgent(checksFitness: Bool = true) throws {
         guard let facts else { return }
         try shell.begin(HostScript.agent(facts, checksFitness: checksFitness))
@@ -137,7 +137,7 @@ final class HostSession: @unchecked Sendable {
         (hasAgent, isEmpty) = (true, false)
     }
 
-    /// Starts the agent of an already installed build, if there is one.
+    /// Starts `daemon host agent` from a build that is already on the host, if there is one.
     func startInstalledAgent(checksFitness: Bool) throws {
         if try shell.run(HostScript.chooseAny).succeeded {
             return try startAgent(checksFitness: checksFitness)

@@ -2,14 +2,14 @@ import APIClient
 import Console
 import ControlAPI
 
-/// An ssh connection to a host's `sh`, and to the agent that the shell starts.
+/// An ssh connection to a host's `sh`, and to the agent (`daemon host agent`) that it starts.
 struct HostShell {
     /// A command's status and output, including its standard error.
     struct Outcome {
         let succeeded: Bool
         let lines: [String]
 
-        /// Returns the lines of a command that had to succeed.
+        /// Returns the command's output lines; if it failed, throws "cannot `action`".
         @discardableResult
         func required(to action: String) throws -> [String] {
             guard !succeeded else { return lines }
@@ -117,7 +117,7 @@ struct HostShell {
 }
 
 extension HostRequest {
-    /// The text after "waiting for" in notices, until the agent reports a step.
+    /// Describes this request in "waiting for …" notices, until the host reports its progress.
     fileprivate var subject: String {
         switch self {
         case .lock: "another 'client cluster' to end there"

@@ -5,7 +5,7 @@ import Synchronization
 
 /// Checks that the hosts can connect to each other's nodes, so that results can come back.
 struct NetworkCheck {
-    /// The hosts whose agents are of this build.
+    /// The hosts to check, whose `daemon host agent` is from the build being installed.
     let hosts: HostGroup
 
     private static let codes: Set = ["port_closed", "rank_ports_closed"]
@@ -43,7 +43,7 @@ struct NetworkCheck {
         }
     }
 
-    /// Fails the hosts with closed ports that `health` does not name yet.
+    /// Marks hosts as failed if they have closed ports that `health` does not report yet.
     func report(_ closed: [String: String?]) {
         for session in hosts {
             guard let node = session.report?.node, case let ports?? = closed[node.id],
@@ -53,7 +53,7 @@ struct NetworkCheck {
         }
     }
 
-    /// Fails the joiners that cannot connect to their sponsor at any of its addresses.
+    /// Marks joining hosts as failed if they cannot connect to any of their sponsor's addresses.
     static func connect(_ joiners: HostGroup, to sponsor: HostSession, options: HostOptions?) {
         guard let report = sponsor.report, var address = report.node?.address else { return }
         let port = parts(of: address).port

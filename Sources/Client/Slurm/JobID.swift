@@ -4,10 +4,10 @@ import ControlAPI
 import JobRuntime
 import Model
 
-/// A job as Slurm's commands name it: `81234`, or `81234_7` and `81234_[1-3]` for members of an array.
+/// A job ID in Slurm's syntax: `81234`, or `81234_7` and `81234_[1-3]` for array members.
 ///
-/// The number is the last seven hexadecimal digits of the task's ID, so there is no counter, and every
-/// task has one.
+/// The number is the value of the task ID's last seven hexadecimal digits, so every task has a job
+/// number, and no counter is needed.
 struct JobID: Hashable, Sendable {
     let number: Int
     /// The selected array members; `nil` for all.

@@ -1,7 +1,7 @@
 import APIClient
 import ControlAPI
 
-/// The nodes that have one label: `partition=NAME`, or any other that is written as `KEY=VALUE`.
+/// A Slurm partition: the nodes labelled `partition=NAME`, or `KEY=VALUE` if that is its name.
 struct Partition: Sendable {
     /// The partition of all nodes, in which jobs run unless they name another.
     static let defaultName = "all"
@@ -31,7 +31,7 @@ struct Partition: Sendable {
 }
 
 extension NodeView {
-    /// The key of the labels that `--constraint` names.
+    /// The key of the node labels that Slurm's `--constraint` matches.
     static let featureKey = "feature"
 
     func values(of key: String) -> [String] {

@@ -82,7 +82,7 @@ struct Scancel: SlurmProgram {
         guard failures.isEmpty else { throw ClientExit(1) }
     }
 
-    /// A task's selected jobs; canceling all remaining members cancels the whole array.
+    /// The task's jobs that match `filter`; to cancel all unfinished members, the array as one job.
     private func selection(in task: TaskView, _ filter: JobFilter, _ list: JobList) async throws
         -> [Job]
     {
@@ -117,7 +117,7 @@ struct Scancel: SlurmProgram {
         }
     }
 
-    /// Cancels a member that was waiting a moment ago.
+    /// Cancels an array member that was pending when the jobs were listed.
     private func cancel(waiting index: UInt32, of job: Job, _ connection: Connection) async throws {
         let id = "\(job.task.id)_\(index)"
         do {

@@ -29,7 +29,7 @@ extension Node {
             content.trees.setInTouch(true, at: now)
             sessionOpened(keeping: kept)
             perform(executor.lease.leaseExtended(until: leaseEnd, executor.supervisor))
-            // Check again: if the session kept a claim that this node gave up, a new one is due.
+            // If the session kept a claim that this node gave up, open yet another session.
             openSessionIfSafe()
         case .leaseExtended(let session, let leaseEnd):
             content.trees.setInTouch(true, at: now)
@@ -120,10 +120,10 @@ extension Node {
         table(dispatcher.arrays.closedInLock(task, outcome, token, wall: wall, at: now))
     }
 
-    /// Reports to the lock which of its ended tasks the table has collected.
+    /// Tells the lock which ended tasks the table has collected, so that it can drop their entries.
     ///
-    /// The lock would keep their entries if the leader missed a collection. So this runs on a new
-    /// leader, after the leader's backlog overflowed, and when `CollectionSweep` is due.
+    /// The leader may miss a collection. So this runs on a new leader, after the leader's backlog
+    /// overflowed, and when `CollectionSweep` is due.
     mutating func reportCollected() {
         let ended = lock.endedBirths.filter { table.collected.contains($0.dot) }
         let births = ended + dispatcher.schedules.skippedBirths(table, lock)
@@ -144,7 +144,7 @@ extension Node {
         perform(executor.lease.openSessionIfSafe(executor.supervisor, table))
     }
 
-    /// Reconciles the claims that a new session has kept with those that the supervisor holds.
+    /// Reconciles the claims that a new session has kept with those of `ContainerSupervisor`.
     private mutating func sessionOpened(keeping claims: [(TaskID, FencingToken)]) {
         lifecycle.sessionOpened()
         let kept = Set(claims.map { ContainerID(task: $0.0, token: $0.1) })
@@ -196,7 +196,7 @@ extension Node {
         perform(ReleasedClaims.dropped(claim, table, membership, lock))
     }
 
-    /// Frees the tasks of a node declared gone, and notifies peers, which would be slow to retry.
+    /// Frees the tasks of a node declared gone, and notifies peers so that they retry promptly.
     private mutating func forgotten(_ node: NodeID) {
         perform(content.features.forget(node))
         let tasks = dispatcher.scheduler.holders.tasks(of: node)

@@ -55,7 +55,7 @@ extension Node {
             if record.isCancelRequested || dispatcher.arrays.isCanceled(record) {
                 supervisor(.end(claim, because: .canceled))
             }
-            // Unqueue a task held here, even if a duplicate of this node reported it lost.
+            // Dequeue a task held here, even if another daemon with our ID reported it lost.
             if executor.supervisor.answersFor(claim) { return dispatcher.scheduler.withdraw(task) }
             if let row = executor.lease.lostAttempt(of: record) {
                 return table(.writeAttempt(task, row))
@@ -134,7 +134,7 @@ extension Node {
         adoptLimits()
         dispatcher.scheduler.wake()
         guard isRunning else { return }
-        // New limits may move the tasks of lost nodes to another line.
+        // Requeue the tasks of lost nodes, since new limits may put them in another queue.
         for task in dispatcher.scheduler.holders.nodes.flatMap(dispatcher.scheduler.holders.tasks)
         where dispatcher.scheduler.stealer.knows(task) { reconsider(task) }
     }

@@ -48,7 +48,7 @@ package struct NodeBoot: Sendable {
 package enum NodeOrigin: Hashable, Sendable {
     /// Bootstrap a new cluster; allowed with an empty disk only.
     case bootstrap(nonce: UInt64)
-    /// Go on as the member that the disk describes.
+    /// Resume as the cluster member whose state is on disk.
     case resume
     /// Wait for a `join` request; allowed with an empty disk only.
     case join
@@ -126,9 +126,9 @@ package struct NodeConfiguration: ReportSettings {
     ///
     /// Anything but 1 is for simulations of many hours in which nothing fails.
     package var probeScale = 1
-    /// The admission count at which operators are warned of the cluster's lifetime limit.
+    /// The number of nodes ever admitted at which operators are warned of `Membership.admittedMax`.
     ///
-    /// It leaves time to bootstrap another cluster.
+    /// The warning comes early enough to bootstrap another cluster.
     package var admittedWarned: Int = Membership.admittedMax / 4 * 3
     /// Bytes that a later version would add to its records, for simulations of upgrades.
     ///

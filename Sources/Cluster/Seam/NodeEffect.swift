@@ -23,8 +23,8 @@ package enum NodeEffect: Sendable {
     ///
     /// This works even if the daemon fails. It must precede the creation of any such container.
     case armGuard(until: Instant)
-    /// Answer `guardConfirmed` only if the guard certainly has its latest deadline, or there is no
-    /// guard.
+    /// Check that the guard has received its latest deadline; answer `guardConfirmed` only if that
+    /// is certain, or there is no guard.
     indirect case confirmGuard(LeaseLimit)
     /// Read a local log, waiting up to the given time for output; always answered by `logRead`.
     case readLog(LogReadID, ContainerID, LogStart, waitAtMost: Duration)

@@ -26,8 +26,8 @@ package enum NodeEvent: Sendable {
     case measured(MeasureID, UsageSample?)
     /// The result of an exec session's command on this node.
     case execAnswered(ExecQueryID, ExecSessionReply)
-    /// The wall-clock time; sent first, every few seconds, and before each container's `stopped`,
-    /// which has a wall-clock timestamp.
+    /// The wall-clock time; sent at startup, every few seconds, and before each container's
+    /// `stopped` event, since that carries a wall-clock timestamp.
     case wallClock(WallTime)
     /// The answer to `loadTimeZone`; `nil` when the machine lacks the zone.
     indirect case timeZone(String, ZoneRules?)

@@ -71,14 +71,14 @@ package enum NodeRequest: Sendable {
     case listCopies([BlobDigest])
     /// Add or remove versions of a data set; answered by `accepted` once that is on this node's disk.
     indirect case changeData(DataChange)
-    /// Mark results as fetched or discarded; answered by `accepted` before the write, since losing
-    /// it only keeps them longer.
+    /// Mark results as fetched or discarded; answered by `accepted` before the disk write, since a
+    /// lost mark only keeps the results longer.
     indirect case markResults(ResultMarking)
     /// Ask how full the members' blob stores are; answered by `stores`.
     case stores
     /// Store a running task's files as they are now, on its node; answered by `snapshot`.
     case snapshot(TaskID, path: String?)
-    /// Have a node serve an ended attempt's folder in place; answered by `snapshot`.
+    /// Have a node serve a kept folder's files without storing them; answered by `snapshot`.
     indirect case lend(ContainerID, holder: NodeID, path: String?)
     /// Drain a member, resume it, or query its progress; answered by `drain` once the change is on
     /// that member's disk.

@@ -1,19 +1,19 @@
 package import Messaging
 package import Model
 
-/// The versions of all data sets, on every node (decision 119).
+/// The versions of all data sets, replicated on every node (decision 119).
 ///
-/// Each version is a register of its own, so two `put`s during a partition both survive. A set has
-/// only its newest `versionsMax` rows, which is the same choice in any order of merges.
+/// Each version is a register of its own, so two `put`s during a partition both survive. A data set
+/// keeps only its newest `versionsMax` rows, so the order of merges does not matter.
 package struct DataCatalog: RegisterMap, Hashable, Sendable {
-    /// Each set's rows, the newest first.
+    /// Each data set's versions, newest first.
     private var sets: [String: [DataVersion]] = [:]
     /// The XOR of all rows' hashes, for comparing catalogs.
     private(set) var fingerprint: UInt64 = 0
 
     /// How many names a catalog holds, removed ones included.
     static let namesMax = 4_096
-    /// How many rows a set has; enough for a week of hourly versions.
+    /// The most versions recorded per data set; enough for a week of hourly versions.
     static let versionsMax = 256
 
     /// How many names there are, removed ones included.
@@ -22,7 +22,7 @@ package struct DataCatalog: RegisterMap, Hashable, Sendable {
     /// All rows, by name, and the newest first.
     package var rows: [DataVersion] { sets.sorted { $0.key < $1.key }.flatMap(\.value) }
 
-    /// A set's rows, the newest first.
+    /// A data set's versions, newest first.
     subscript(name: String) -> [DataVersion] { sets[name] ?? [] }
 
     /// The version that a new task gets.
@@ -52,7 +52,7 @@ package struct DataCatalog: RegisterMap, Hashable, Sendable {
             "several versions of the data set \(name) start with \(version); give more digits")
     }
 
-    /// The rows that count as current although a later one does too.
+    /// The versions still marked current although a later one is too, as after a partition.
     var displaced: [DataVersion] {
         sets.sorted { $0.key < $1.key }.flatMap { $0.value.filter { $0.ending == nil }.dropFirst() }
     }
@@ -60,7 +60,7 @@ package struct DataCatalog: RegisterMap, Hashable, Sendable {
     /// How many names have this owner, removed ones included.
     func count(ownedBy owner: String) -> Int { sets.values.count { $0.first?.owner == owner } }
 
-    /// The set's name.
+    /// A row's key: the name of its data set.
     package static func key(of row: DataVersion) -> String { row.name }
 
     /// Merges a row, and returns whether that changed anything; a full catalog ignores new names.
@@ -82,7 +82,7 @@ package struct DataCatalog: RegisterMap, Hashable, Sendable {
         return true
     }
 
-    /// Stores all rows of a set under its name.
+    /// The disk writes that store all versions of a data set under its name.
     package func writes(of name: String) -> [DurableWrite] {
         let rows = DataMessage.rows(self[name], wantsYours: false)
         return [.put(.data, key: Array(name.utf8), value: rows.encoded)]

@@ -11,7 +11,7 @@ package struct DataChange: Hashable, Sendable {
         case remove(version: String?)
     }
 
-    /// The set's name.
+    /// The data set's name.
     package let name: String
     /// What is changed.
     package let kind: Kind
@@ -25,7 +25,7 @@ package struct DataChange: Hashable, Sendable {
 
 /// The rules for changing data sets.
 extension DataCatalog {
-    /// How many names a restricted author may own; removed names still count.
+    /// The most data set names, including removed ones, that an `isRestricted` author may own.
     private static let ownNamesMax = 1_024
 
     /// Throws unless the author may add a version to a set.
@@ -51,7 +51,7 @@ extension DataCatalog {
         }
     }
 
-    /// The rows that make a change on a node.
+    /// The catalog rows that carry out `change`, which `node` received from a client.
     func rows(for change: DataChange, on node: NodeID, at wall: WallTime) throws(Refusal)
         -> [DataVersion]
     {
@@ -73,7 +73,7 @@ extension DataCatalog {
                 throw Refusal(.notFound, "there is no data set \(name); see: client data list")
             }
             try checkOwner(of: first, is: change.author)
-            // Another user's version, from a partition, is that user's to remove.
+            // A restricted author may not remove versions that others added during a partition.
             return kept.filter { !change.author.isRestricted || $0.owner == first.owner }
                 .map { $0.ending(as: .removed, at: wall) }
         case .remove(let digits):
@@ -89,13 +89,13 @@ extension DataCatalog {
         }
     }
 
-    /// Pins a task's data sets to the versions that they mean now, or meant at the first submission.
+    /// Resolves a task's data sets to fixed versions; a resubmission keeps those in `known`.
     package func resolving(_ requested: TaskSpec, known: TaskSpec?, at wall: WallTime)
         throws(Refusal) -> TaskSpec
     {
         var spec = requested
         for (index, mount) in requested.data.enumerated() {
-            // A repeated request may have been resolved while the first one still waited for copies.
+            // Prefer the first submission's version, even if a repeat resolved another meanwhile.
             let version = mount.tree == nil ? mount.version ?? "" : ""
             let first = known?.data.first {
                 $0.name == mount.name && $0.path == mount.path

@@ -1,10 +1,10 @@
 import Model
 
-/// This node's copies of data sets: how much room they take, and which one may go when room is short.
+/// Tracks this node's copies of data sets: their disk space, and which to evict when it runs short.
 struct DataCopies: Sendable {
-    /// The set that each kept version belongs to.
+    /// The data set's name for the tree of each retained version.
     private var names: [BlobDigest: String] = [:]
-    /// When each version was last offered to peers.
+    /// When peers were last asked to keep each version, so that this node could evict its copy.
     private var offered: [BlobDigest: Instant] = [:]
 
     /// How many other nodes must promise to keep a version before this node drops its copy.
@@ -16,7 +16,8 @@ struct DataCopies: Sendable {
         offered = offered.filter { names[$0.key] != nil }
     }
 
-    /// The disk space of the stored sets; versions share most blobs, so only the largest counts.
+    /// The disk space of stored data sets, counting each one's largest version, as versions share
+    /// blobs.
     func diskBytes(in stored: TreeRetention) -> UInt64 {
         let sizes = names.map { ($0.value, stored[$0.key]?.diskBytes ?? 0) }
         return Dictionary(sizes, uniquingKeysWith: max).values.reduce(0, &+)
@@ -28,7 +29,8 @@ struct DataCopies: Sendable {
         return names.compactMap { $0.value == name ? stored[$0.key]?.diskBytes : nil }.max() ?? 0
     }
 
-    /// The least recently used version that no open task needs, and that was not offered lately.
+    /// Picks a version to evict: the least recently used that is unneeded and was not tried since
+    /// `time`.
     mutating func takeSpare(
         _ stored: TreeRetention, _ index: TreeIndex, notOfferedSince time: Instant, at now: Instant
     ) -> BlobDigest? {

@@ -9,12 +9,12 @@ package struct DataReplica: Sendable {
     private let node: NodeID
     private var registers: RegisterReplica<DataCatalog>
     private var random: SeededGenerator
-    /// When the next replaced version expires, and when the last one did; a clock may go back.
+    /// When the next replaced version expires, and when the last did, in case the clock goes back.
     private var nextExpiry, lastExpiry: WallTime?
-    /// Whether rows have arrived since the last search for displaced versions.
+    /// Whether rows have arrived since the last check for data sets with two current versions.
     private var hasNews = true
 
-    /// A displaced version's end is rounded up to this, so that all nodes write the same row.
+    /// A `displaced` version's end time is rounded up to this, so all nodes write the same row.
     private static let endStepMilliseconds: Int64 = 3_600_000
 
     /// Restores the catalog from disk, skipping undecodable rows, which other nodes have.
@@ -33,10 +33,10 @@ package struct DataReplica: Sendable {
     /// The data sets that this node knows.
     package var catalog: DataCatalog { registers.map }
 
-    /// When `offer` is next needed.
+    /// When `offer` must next be called, to compare catalogs with a peer.
     package var nextDeadline: Instant? { registers.nextOffer }
 
-    /// The versions to keep now; `keepHouse` reports when the clock changes that.
+    /// The versions to retain at this time; `keepHouse` reports when one of them expires.
     mutating func kept(at wall: WallTime) -> [DataVersion] {
         let kept = catalog.kept(at: wall)
         nextExpiry = kept.compactMap(\.keptUntil).min()
@@ -79,11 +79,11 @@ package struct DataReplica: Sendable {
         actions(for: registers.offerIfDue(at: now, using: &random), at: now)
     }
 
-    /// Retries failed writes, ends displaced versions, and reports expired ones.
+    /// Retries failed writes, ends versions that lost to a concurrent `put`, and reports expiry.
     mutating func keepHouse(wall: WallTime, at now: Instant) -> [Action] {
         var result = actions(for: registers.retryWrites(), at: now)
         if hasNews {
-            // The seven days start when the partition has healed, however long it lasted.
+            // End displaced versions now, so their 7-day retention starts after the partition.
             let step = Self.endStepMilliseconds
             let end = WallTime(
                 milliseconds: (DataVersion.bounded(wall).milliseconds / step + 1) * step)

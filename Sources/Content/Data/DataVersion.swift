@@ -2,9 +2,9 @@ package import Model
 
 /// One version of a data set: a row of the `DataCatalog`.
 package struct DataVersion: Hashable, Sendable {
-    /// Why a version is no longer the current one; a higher cause wins a merge.
+    /// Why a version is no longer the current one; in a merge, the higher raw value wins.
     package enum Ending: UInt8, Sendable {
-        /// A later `put` did not know of this version, as during a partition.
+        /// A later `put` superseded this version without knowing of it, as during a partition.
         case displaced = 1
         /// A later `put` replaced it.
         case replaced = 2
@@ -12,7 +12,7 @@ package struct DataVersion: Hashable, Sendable {
         case removed = 3
     }
 
-    /// The set's name.
+    /// The data set's name.
     package var name: String
     /// The files; their digest identifies the version.
     package var tree: FileTree
@@ -26,7 +26,7 @@ package struct DataVersion: Hashable, Sendable {
     package var created: WallTime
     /// Why the version ended; `nil` while it is current.
     package var ending: Ending?
-    /// When it ended; zero while it is current.
+    /// When the version stopped being current; zero while it is current.
     var ended = WallTime(milliseconds: 0)
 
     /// How long a version is kept after another has taken its place.
@@ -44,19 +44,20 @@ package struct DataVersion: Hashable, Sendable {
         ending == nil || keptUntil.map { wall < $0 } == true
     }
 
-    /// A copy that has ended.
+    /// A copy of this version, marked as no longer current from `wall` on.
     func ending(as cause: Ending, at wall: WallTime) -> DataVersion {
         var version = self
         (version.ending, version.ended) = (cause, max(Self.bounded(wall), created))
         return version
     }
 
-    /// The order of a set's versions.
+    /// Whether this version is newer than `other` in their data set's order.
     func isLater(than other: DataVersion) -> Bool {
         (created, node, tree.digest) > (other.created, other.node, other.tree.digest)
     }
 
-    /// A total order over the rows of one version: a repeated `put` wins, and then an ending.
+    /// Whether this row wins a merge with another for the same version: by later `put`, then
+    /// `ending`.
     func supersedes(_ other: DataVersion) -> Bool {
         let own = (created, node, ending?.rawValue ?? 0, ended)
         let rival = (other.created, other.node, other.ending?.rawValue ?? 0, other.ended)

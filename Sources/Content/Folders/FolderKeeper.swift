@@ -4,8 +4,8 @@ package import Table
 
 /// Decides when to delete the folder of an ended attempt from this node's disk (decision 115).
 ///
-/// Its files must be stored, discarded by their owner or expired, or the disk must be full. The
-/// reason is written to the task's record first.
+/// A folder is deleted once its files are stored, discarded by their owner or expired, or when the
+/// disk is full. The reason is written to the task's record first.
 package struct FolderKeeper: Sendable {
     private struct Entry: Sendable {
         let folder: KeptFolder
@@ -106,7 +106,7 @@ package struct FolderKeeper: Sendable {
         return noted == nil ? [.noteFolder(id.task, .init(folder, .kept))] : []
     }
 
-    /// Whether the folder is stored as a tree that its task references; other trees expire.
+    /// Whether the folder is stored as a tree that its task references; unreferenced trees expire.
     private func isStored(_ folder: KeptFolder, in record: TaskRecord?, _ trees: TreeService)
         -> Bool
     {

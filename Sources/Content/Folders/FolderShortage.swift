@@ -3,14 +3,14 @@ import Table
 
 /// Chooses the kept folders to evict when the disk is short of space.
 ///
-/// Folders without results go first, before any stored result. A folder with a task's result goes
-/// only when the disk is too full for any task, and its owner has had time to fetch it.
+/// Folders without results are evicted first, before any stored result. A folder with a result is
+/// evicted only when the disk is too full for any task, and its owner has had time to fetch it.
 struct FolderShortage: Sendable {
     /// The order of eviction.
     private enum Tier: Comparable {
         /// The task's results were fetched, or it has none.
         case released
-        /// The task has run again, or will.
+        /// The folder is from an earlier attempt: the task has run again, or will.
         case earlier
         case result
     }
@@ -40,7 +40,7 @@ struct FolderShortage: Sendable {
         fullSince = lacking > 0 || lacksInodes ? fullSince ?? now : nil
         shortSince = room.workingShortage > 0 || lacksInodes ? shortSince ?? now : nil
         let isFull = fullSince.map { hasWriteFailed || now - $0 >= timing.fullDiskWait } ?? false
-        // Wait before evicting: a task that suddenly fills the disk is stopped meanwhile.
+        // Delay eviction, so that a task that suddenly fills the disk is stopped first.
         let isShort = isFull || shortSince.map { now - $0 >= timing.shortageWait / 2 } ?? false
         hasWriteFailed = false
         guard count > 0, isShort || count > Self.countMax else { return [] }

@@ -5,7 +5,7 @@ package import Model
 package struct CatalogAuthor: Hashable, Sendable {
     /// The submitter's name, which becomes the owner of a new name.
     let name: String
-    /// Whether the author may change only its own names.
+    /// Whether the author may change only the images and data sets that it owns.
     let isRestricted: Bool
 
     /// How many image names a restricted author may own; removed names still count.

@@ -5,7 +5,7 @@ package import Model
 package struct ImageEntry: Hashable, Sendable {
     /// The image; `nil` once the name was removed.
     package var digest: ImageDigest?
-    /// The size of all its parts, in bytes; for display.
+    /// The total size of the image's blobs, in bytes; for display.
     package var sizeBytes: UInt64
     /// The version: wall-clock milliseconds, or the previous stamp plus 1 if that is more.
     package var stamp: UInt64
@@ -104,7 +104,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// The images that have a name, in rising order.
     var images: [ImageDigest] { Set(entries.values.compactMap(\.digest)).sorted() }
 
-    /// The nodes that named the image, sorted.
+    /// The nodes on which the image was given a name, sorted.
     package func origins(of digest: ImageDigest) -> [NodeID] {
         Set(entries.values.filter { $0.digest == digest }.map(\.node)).sorted()
     }
@@ -137,7 +137,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     }
 }
 
-/// The form that every version reads, which has no owner; see `ImageMessage.ownedRows`.
+/// The encoding that every release can read, without the owner; see `ImageMessage.ownedRows`.
 extension ImageCatalog.Row: WireCodable {
     /// Writes the name and its entry.
     package func encode(into writer: inout ByteWriter) {

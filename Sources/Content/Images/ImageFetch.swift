@@ -5,15 +5,15 @@ struct ChunkTransfer: Sendable {
     var parts: [ImagePart] = []
     /// The pending read request and its deadline.
     var question: (read: ImageReadID, deadline: Instant)?
-    /// How many checks for missing parts were made for the current source.
+    /// How many times the store was checked for missing blobs while reading from this peer.
     var rounds = 0
     /// How much the current source has sent, in bytes.
     var receivedBytes: UInt64 = 0
 
     /// How long a source may take for one chunk.
     static let answerWait: Duration = .seconds(5)
-    /// The maximum number of checks for missing parts: one for the manifest, one for the parts that
-    /// it names, and a few more for damaged parts.
+    /// The most checks for an image's missing blobs: one for the manifest, one for the blobs that
+    /// it lists, and a few more for damaged ones.
     static let roundsMax = 8
     /// How many read requests from peers are served at a time; the rest must retry.
     static let servingMax = 64
@@ -195,7 +195,7 @@ extension ImageReplica {
 
     // MARK: Places
 
-    /// The peers to ask for an image: those that named it, its assigned holders, then any.
+    /// The peers to ask for an image: where it was named, then its assigned replicas, then any.
     private mutating func sources(of digest: ImageDigest) -> [NodeID] {
         let present = Set(peers)
         var order = catalog.origins(of: digest).filter { present.contains($0) }

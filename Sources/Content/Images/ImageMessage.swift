@@ -7,11 +7,11 @@ enum ImageMessage {
     case offer(fingerprint: UInt64)
     /// Rows of the sender's catalog; with `wantsYours`, the receiver replies with all of its own.
     case rows([ImageCatalog.Row], wantsYours: Bool)
-    /// Like `rows`, but with owners; for nodes with `FeatureLevel.schedules`.
+    /// Catalog rows that include their owners; only for nodes with `FeatureLevel.schedules`.
     case ownedRows([ImageCatalog.Row], wantsYours: Bool)
-    /// Requests a chunk of an image's part.
+    /// Requests the bytes at `offset` in one of an image's blobs.
     case ask(ImageReadID, ImageDigest, offset: UInt64)
-    /// The requested chunk; `nil` if the sender does not have the part.
+    /// The requested bytes; `nil` if the sender does not have the blob.
     case answer(ImageReadID, ImageChunk?)
     /// Store this name and its image, and report progress; repeated until it is done.
     case copy(ImageReadID, ImageCatalog.Row)
@@ -119,7 +119,7 @@ extension ImageCatalog.Row {
         return [plain, .put(.images, key: key + [0], value: owned)]
     }
 
-    /// Reads one of `writes`; `nil` if it is damaged.
+    /// Decodes a catalog row from disk; `nil` if it is damaged.
     init?(stored row: DurableImage.Row) {
         if row.key.last == 0 {
             guard case .ownedRows(let rows, _)? = try? ImageMessage(decoding: row.value),

@@ -57,9 +57,9 @@ package struct ImageReplica: Sendable {
     package let node: NodeID
     var random: SeededGenerator
     private var names: RegisterReplica<ImageCatalog>
-    /// The peers that the driver can read from; the others send chunks in messages.
+    /// The peers that support blob transfers by the driver; older ones send images in messages.
     var blobPeers: [NodeID] = []
-    /// The peers whose version supports name owners.
+    /// The peers whose release records who owns an image name.
     var ownerPeers: Set<NodeID> = []
     /// The images that the store reported as complete.
     package var complete: Set<ImageDigest> = []
@@ -102,7 +102,7 @@ package struct ImageReplica: Sendable {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
-            // Sync names at once: a node that lacks one might pull over an imported image.
+            // Sync image names at once, or a node that lacks one might replace an import by a pull.
             perform(names.peersChanged(peers), emit: emit)
             abandonSilentSources(at: now)
             expectUpkeep(at: now)

@@ -1,6 +1,6 @@
 package import Model
 
-/// Identifies one read of an image's part; assigned by the core.
+/// Identifies one read from one of an image's blobs; assigned by the core.
 package typealias ImageReadID = Serial<ImageChunk>
 
 /// What a node asks of its image store; each is answered by one `ImageStoreEvent`.
@@ -17,7 +17,7 @@ package enum ImageStoreCommand: Hashable, Sendable {
 package enum ImageStoreEvent: Hashable, Sendable {
     /// The reply to `check`.
     case stock(ImageDigest, ImageStock)
-    /// An excerpt of a part; `nil` when the part is not here.
+    /// The reply to `read`: bytes of an image's blob, or `nil` if the blob is not stored here.
     case read(ImageReadID, ImageChunk?)
     case written(image: ImageDigest, part: ImageDigest, ImageWriteResult)
     /// An image was evicted from the store.

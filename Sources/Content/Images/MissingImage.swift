@@ -20,7 +20,7 @@ package enum MissingImage {
             .fetch, "the image \(name) (\(image.short)) is missing: \(cause)", remedy: remedy)
     }
 
-    /// The reason and remedy of `wait` as one string.
+    /// Why the task's image is missing and what to do about it; `nil` unless it is known missing.
     package static func obstacle(to record: TaskRecord, failures: [ImageDigest: String]) -> String?
     {
         wait(of: record, failures: failures).map { "\($0.reason); \(remedy)" }

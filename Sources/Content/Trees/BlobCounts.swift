@@ -2,7 +2,7 @@
 package struct BlobCounts: Hashable, Sendable {
     /// How many trees are on this node's disk.
     package var storedTrees: Int
-    /// How many trees the task table names.
+    /// How many trees the task table references.
     var namedTrees: Int
     /// How many trees are being fetched, or wait for that.
     package var fetches: Int
@@ -19,7 +19,7 @@ package struct BlobCounts: Hashable, Sendable {
 }
 
 extension TreeService {
-    /// Figures for metrics.
+    /// Counts and sizes of this node's file trees, for metrics.
     package var counts: BlobCounts {
         BlobCounts(
             storedTrees: stored.count, namedTrees: index.uses.count,

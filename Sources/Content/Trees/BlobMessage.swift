@@ -10,7 +10,7 @@ package enum BlobMessage: Equatable {
     case storedTrees(UInt64, [BlobDigest], isLeaving: Bool)
     /// Fetch this tree from the sender and keep it; resent while the sender waits.
     case keep(UInt64, KeepRequest)
-    /// The sender's progress with a `keep`; also sent unsolicited when the fetch ends.
+    /// Progress in fetching a tree for a `keep` request; also sent unasked when the fetch ends.
     case kept(UInt64, KeepState, receivedBytes: UInt64)
     /// Snapshot the files of the receiver's container; resent until answered.
     case snapshotQuery(SnapshotID, ContainerID, path: String?)
@@ -27,9 +27,9 @@ package enum BlobMessage: Equatable {
     case partAnswer(PartAnswer)
     /// How full is your store? Only for nodes with `FeatureLevel.release5`.
     case storeQuery(UInt64)
-    /// It has `dataRoomBytes` only for nodes with `FeatureLevel.release6`.
+    /// The sender's store usage; only nodes with `FeatureLevel.release6` get `dataRoomBytes`.
     case storeAnswer(UInt64, StoreUse)
-    /// Like `snapshotQuery`, for a kept folder. Only for nodes with `FeatureLevel.release6`.
+    /// Serve a kept folder's files in place. Only for nodes with `FeatureLevel.release6`.
     case lendQuery(SnapshotID, ContainerID, path: String?)
 
     /// A tree that a peer is asked to keep.
@@ -37,7 +37,7 @@ package enum BlobMessage: Equatable {
         var tree: BlobDigest
         /// The space that the tree takes on the sender's disk.
         var diskBytes: UInt64
-        /// Whether an unfinished task needs the tree; others are kept only in spare room.
+        /// Whether an unfinished task needs the tree; if not, it is kept only in spare room.
         var isUrgent: Bool
     }
 
@@ -51,7 +51,7 @@ package enum BlobMessage: Equatable {
         case refused = 4
     }
 
-    /// How many trees one query names.
+    /// The most trees in one query.
     package static let treesMax = 256
     /// How much of a refusal's text is sent.
     private static let refusalSizeBytesMax = 16 << 10

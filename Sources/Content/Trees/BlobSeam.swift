@@ -22,7 +22,7 @@ package enum BlobCommand: Hashable, Sendable {
     /// Always answered by `fetched`, also when the peer stalls. What has arrived is kept, so the next
     /// fetch of the same root resumes.
     case fetch(BlobRoot, from: BlobPeer)
-    /// Like `fetch`, for an unfetched result or a data set; the default budget does not limit it.
+    /// Fetch an unfetched result or a data set from a peer, ignoring the store's default budget.
     case fetchResult(BlobDigest, from: BlobPeer)
     /// Remove trees, except those stored again meanwhile (their `serial` differs).
     ///
@@ -40,7 +40,7 @@ package enum BlobCommand: Hashable, Sendable {
     ///
     /// Stores everything at or below `path` in `/work`, or without a path, the outputs so far.
     case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
-    /// Like `snapshot` for an ended attempt's folder, but serves it in place, using no space.
+    /// Serve a kept folder as a tree in place, using no space; answered by `snapshotTaken`.
     case lend(SnapshotID, ContainerID, TaskFiles, path: String?)
     /// Delete a kept folder.
     case dropFolder(ContainerID)

@@ -28,10 +28,10 @@ package struct BlobTiming: Hashable, Sendable {
     package let copyTimeMax: Duration
     /// How soon a tree's copies are checked after a change.
     package let repairDelay: Duration
-    /// How often the copies of all named trees are checked.
+    /// How often the replicas of all referenced trees are checked.
     package let auditInterval: Duration
 
-    /// The values that suit a profile.
+    /// Creates the timeouts for a timing profile.
     package init(profile: TimingProfile) {
         let isLocal = profile == .local
         unnamedGrace = .seconds(isLocal ? 60 : 3_600)

@@ -1,7 +1,7 @@
 package import Model
 package import Table
 
-/// Builds the reason for a task whose inputs cannot be fetched.
+/// Builds the failure reason of a task whose inputs cannot be fetched.
 ///
 /// Each node that tries writes the cause into its attempt's row, so every node can show it.
 package enum MissingInputs {
@@ -21,7 +21,7 @@ package enum MissingInputs {
             return "the data set \(mount.label): \(cause)"
         }
         if let folder = spec.software?.folders.first(where: { $0.tree.digest == tree }) {
-            // The reason is stored in every attempt's row, and a path may be long.
+            // Truncate the path, since the reason is stored in every attempt's row.
             return "the folder \(folder.path.suffix(pathLengthMax)): \(cause)"
         }
         let source = spec.files?.imports.first { $0.trees.contains(tree) }

@@ -16,7 +16,7 @@ package struct PartQuery: Equatable, Sendable {
     }
 }
 
-/// A rank's answer.
+/// A rank's answer to rank 0's checkpoint request.
 package struct PartAnswer: Equatable, Sendable {
     /// The query that this answers.
     package var query: PartQuery

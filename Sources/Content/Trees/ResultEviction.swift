@@ -11,7 +11,7 @@ struct ResultEviction: Sendable {
     /// Last copies whose removal is being recorded in their tasks.
     private struct Removal: Sendable {
         var trees: [BlobDigest]
-        /// The table version that records the removal, and must be durable first; `nil` until then.
+        /// The table version that must be durable before dropping the trees; `nil` until known.
         var changeCount: UInt64?
     }
 
@@ -73,7 +73,7 @@ struct ResultEviction: Sendable {
     /// Resets the state when a shortage ends.
     mutating func relax() { (shortSince, offered, removal) = (nil, ([], 0), nil) }
 
-    /// Starts to hand over a spare copy of a data set, by the same promises as a result.
+    /// Asks peers to promise to keep a data set's tree, so that this node can drop its copy.
     mutating func handOver(data tree: BlobDigest, _ repair: TreeRepair) -> Action {
         handing.insert(tree)
         let copies = DataCopies.keptCount + 1
@@ -81,7 +81,7 @@ struct ResultEviction: Sendable {
             .copy(tree, for: .eviction, copies: copies, preferring: repair.partner(of: tree)))
     }
 
-    /// Whether a peer's promise is awaited.
+    /// Whether this node is waiting for a peer's promise to keep a tree that it wants to evict.
     var isHandingOver: Bool { !handing.isEmpty }
 
     /// Ends a tree's handover; returns whether this node may drop its copy.

@@ -34,13 +34,13 @@ package struct StoreRoom: Sendable {
         var evictableBytes: UInt64 = 0
         /// The size of trees that unfinished tasks need.
         var pinnedBytes: UInt64 = 0
-        /// Unfetched results so new that their owner may be fetching them.
+        /// The size of the unfetched results that are so new that their owner may be fetching them.
         var newBytes: UInt64 = 0
     }
 
     /// Eviction starts above this share of the budget, so that uploads still find room.
     private static let highPercent: UInt64 = 90
-    /// Eviction ends at this share.
+    /// Eviction stops once usage falls to this percentage of the budget.
     private static let lowPercent: UInt64 = 80
     /// Repair fills only this share of the budget, so it never causes an eviction.
     private static let sparePercent: UInt64 = 75
@@ -66,9 +66,9 @@ package struct StoreRoom: Sendable {
     /// The bytes that do not count against the budget.
     var exemptBytes: UInt64 { disk?.isBudgetStrict == true ? 0 : lastingBytes }
 
-    /// The size of the largest new data set that fits, if other trees make way.
+    /// The size of the largest new data set that would fit after evicting other trees.
     var dataRoomBytes: UInt64 {
-        // Until a set is named, its blobs count against twice the default budget.
+        // Until a data set is registered, its upload is limited to twice the default budget.
         let ofBudget =
             disk?.isBudgetStrict == true
             ? share(100).less(lastingBytes) : 2 * min(share(100), .max / 2).less(budgetedBytes / 2)
@@ -114,7 +114,7 @@ package struct StoreRoom: Sendable {
         return max(isNearlyFull ? budgetedBytes - share(StoreRoom.lowPercent) : 0, diskExcessBytes)
     }
 
-    /// The bytes of other trees to evict from a filling disk, before unfetched results must go.
+    /// The bytes of less valuable trees to evict from a filling disk, to spare unfetched results.
     var diskExcessBytes: UInt64 {
         guard let disk, usedBytes >= disk.significantBytes else { return 0 }
         let working = working(disk, unfetchedBytes)
@@ -133,12 +133,12 @@ package struct StoreRoom: Sendable {
     func diskShortage(_ passing: Passing) -> UInt64 {
         guard let disk, unfetchedBytes >= disk.significantBytes else { return 0 }
         var free = disk.freeBytes + passing.evictableBytes
-        // Tasks' inputs will free twice their size (stored and unpacked), if tasks can run.
+        // If tasks can run, they will end and free their inputs twice over: stored and unpacked.
         if disk.freeBytes >= disk.leastBytes { free += 2 * passing.pinnedBytes }
         if !isBelowFloor { free += passing.newBytes }
         let floor = [disk.floorBytes, disk.leastBytes].first { free + unfetchedBytes > $0 }
         guard let floor else { return 0 }
-        // Each evicted byte gains 5/4: it also lowers the space reserved for tasks by 1/4.
+        // Evict only 4/5 of the shortage: each evicted byte also cuts tasks' headroom by 1/4 byte.
         let byShare = (floor + unfetchedBytes / 4).less(free) / 5 * 4
         return min(byShare, (floor + working(disk, .max)).less(free))
     }
@@ -151,7 +151,7 @@ package struct StoreRoom: Sendable {
     /// The target free space, at which no unfetched result is evicted.
     var wantedFreeBytes: UInt64 { disk.map { comfortable($0, adding: 0) } ?? 0 }
 
-    /// The space of the trees that are not evicted for other trees: unfetched results and data sets.
+    /// The space used by unfetched results and data sets, which no other tree can displace.
     private var lastingBytes: UInt64 { unfetchedBytes + min(dataSum, usedBytes - unfetchedBytes) }
 
     private func roomAfterEvictions(on disk: DiskRoom) -> UInt64 {
@@ -161,7 +161,7 @@ package struct StoreRoom: Sendable {
 
     private var budgetedBytes: UInt64 { usedBytes - exemptBytes }
 
-    /// The free space kept for tasks; it grows with `unfetched`, a hint of how much they write.
+    /// The free space reserved for tasks; it grows with `unfetched`, a proxy for their output.
     private func working(_ disk: DiskRoom, _ unfetched: UInt64) -> UInt64 {
         min(unfetched / 4, disk.totalBytes / 10, StoreRoom.workingBytesMax)
     }
@@ -176,6 +176,6 @@ package struct StoreRoom: Sendable {
 }
 
 extension UInt64 {
-    /// The difference, or zero.
+    /// Subtracts `other`, saturating at zero.
     func less(_ other: UInt64) -> UInt64 { self - Swift.min(self, other) }
 }

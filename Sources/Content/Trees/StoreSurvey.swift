@@ -12,12 +12,12 @@ package struct StoreSurvey: Sendable {
 
     /// How long peers have to answer; a silent one is left out.
     private static let answerWait: Duration = .milliseconds(500)
-    /// How many clients may wait for one round; further ones get the partial result.
+    /// The most clients that may wait for one poll; further ones get the answers so far.
     private static let requestsMax = 1_024
 
     private var round: Round?
 
-    /// Begins a round, or joins the one that is under way; answered by `stores`.
+    /// Starts a poll of the peers, or joins the one under way; the client gets a `stores` reply.
     package mutating func ask(
         _ peers: [NodeID], own: [NodeID: StoreUse], for request: RequestID,
         _ counter: inout QueryCounter, at now: Instant
@@ -53,7 +53,7 @@ package struct StoreSurvey: Sendable {
         }
     }
 
-    /// Answers the clients of a round, unless it is over.
+    /// Ends a poll and answers its waiting clients, unless it has already ended.
     mutating func finish(_ id: UInt64) -> [Action] {
         guard let ended = round, ended.id == id else { return [] }
         round = nil

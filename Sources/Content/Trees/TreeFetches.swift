@@ -42,7 +42,7 @@ struct TreeFetches: Sendable {
         return isNew ? [.trees(.findSources(tree, excluding: []))] : advance(peers)
     }
 
-    /// A peer wants this node to keep a tree that it lacks.
+    /// Handles a peer's request to fetch and keep a tree that this node lacks.
     mutating func keep(
         _ request: BlobMessage.KeepRequest, for peer: NodeID, wait: UInt64, peers: [NodeID]
     ) -> [Action] {

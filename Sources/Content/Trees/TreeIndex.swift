@@ -31,13 +31,13 @@ package struct TreeIndex: Sendable {
         var isOutput: Bool { outputCount > 0 }
         /// Whether some task's owner may still fetch the tree.
         package var isUnfetched: Bool { unfetchedCount > 0 }
-        /// Whether the default budget does not limit the tree.
+        /// Whether the tree is exempt from the default budget: an unfetched result or a data set.
         package var isLasting: Bool { isUnfetched || isDataSet }
         /// Whether the tree is an output that all its tasks' owners have fetched or given up.
         var isFetched: Bool { isOutput && fetchedCount == outputCount }
     }
 
-    /// The trees that one record names.
+    /// The trees that one task record references.
     private struct Entry: Sendable {
         /// The task or array that the trees belong to.
         let owner: TaskID
@@ -70,7 +70,7 @@ package struct TreeIndex: Sendable {
     private var release4Tasks: Set<TaskID> = []
     /// The trees of the kept versions of data sets.
     private var dataSets: Set<BlobDigest> = []
-    /// How often each submitter's records name each tree.
+    /// How many times each submitter's records reference each tree.
     private var claims: [Claim: Int32] = [:]
     /// The arrays with no known submitter, because their result pages arrived first.
     private var unclaimed: Set<TaskID> = []
@@ -82,7 +82,7 @@ package struct TreeIndex: Sendable {
         self.mutation = mutation
     }
 
-    /// The level that a node needs to understand every task in the table, and to keep data sets.
+    /// The feature level that a node needs for every task in the table, and for any data sets.
     package var requiredFeatures: FeatureLevel {
         guard dataSets.isEmpty else { return .release6 }
         guard release4Tasks.isEmpty else { return .release4 }
@@ -94,7 +94,7 @@ package struct TreeIndex: Sendable {
 
     package subscript(tree: BlobDigest) -> Use? { uses[tree] }
 
-    /// Whether a task of this submitter names the tree.
+    /// Whether a task of this submitter references the tree.
     package func isNamed(_ tree: BlobDigest, by submitter: String) -> Bool {
         claims[Claim(tree: tree, submitter: submitter)] != nil
     }
@@ -202,7 +202,7 @@ package struct TreeIndex: Sendable {
         return isNeeded ? trees : []
     }
 
-    /// Pins the trees of these versions of data sets; returns the trees that joined or left them.
+    /// Pins exactly these data set versions; returns the trees that were added or removed.
     mutating func setDataSets(_ versions: [DataVersion]) -> [BlobDigest] {
         let former = dataSets
         dataSets = []
@@ -307,7 +307,7 @@ package struct TreeIndex: Sendable {
 }
 
 extension TaskSpec {
-    /// The entries of an array, or of a chunk's array.
+    /// The tree with the `--each-line` entries of an array, or of a chunk's array.
     package var entries: FileTree? { array?.entries ?? chunk?.entries }
 
     /// The trees that come with the task's submission.

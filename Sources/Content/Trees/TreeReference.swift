@@ -5,8 +5,8 @@ import Table
 struct TreeReference: Equatable, Sendable {
     /// The tree's role in the task.
     enum Role: Sendable {
-        /// An unfinished task's inputs, entries or checkpoints, or outputs not yet closed in the
-        /// lock.
+        /// A tree that must stay: an unfinished task's inputs, entries or checkpoints, or the
+        /// outputs of a task that the lock has not closed.
         case pinned
         /// The inputs of a task that has ended.
         case inputs
@@ -79,7 +79,7 @@ struct TreeReference: Equatable, Sendable {
         }
     }
 
-    /// Sets each reference's `demand`; logs and other side trees inherit that of the results.
+    /// Marks each reference as still awaited or not; trees such as logs follow the task's results.
     private static func rate(_ found: [Found], by results: [KeptResult]) -> [Found] {
         guard !results.isEmpty else { return found }
         let isAwaited = results.contains(where: \.fate.isAwaited)

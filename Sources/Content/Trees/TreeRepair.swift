@@ -37,7 +37,7 @@ package struct TreeRepair: Sendable {
 
     /// The time between two batches of checks, and the pause after a copy has failed.
     private static let batchInterval: Duration = .seconds(1)
-    /// Replaces `batchInterval` while the node is leaving.
+    /// The time between two batches of replica checks while the node is leaving.
     private static let handoverInterval: Duration = .milliseconds(10)
     /// How many copies run at a time.
     private static let copiesMax = FetchQueue.backgroundMax
@@ -49,7 +49,7 @@ package struct TreeRepair: Sendable {
     private var lacking = Backlog()
     private var isChecking = false
     private var copyCount = 0
-    /// Whether the peers have changed since the last scan of all partners.
+    /// Whether the peers have changed since all trees' known replicas were last scanned.
     private var needsScan = false
     private var nextAudit: Instant?
     private var handover = Handover.none
@@ -87,7 +87,7 @@ package struct TreeRepair: Sendable {
         return alarm.set(now + timing.repairDelay)
     }
 
-    /// Schedules a scan, because partners may be gone or peers may have new space.
+    /// Schedules a scan of all trees, since replicas may be gone or peers may have new space.
     mutating func rescan(at now: Instant) -> [Action] {
         needsScan = true
         return alarm.set(now + (isHandingOver ? interval : timing.repairDelay))
@@ -116,7 +116,7 @@ package struct TreeRepair: Sendable {
         return scheduleNext(hasTrees: stored.count > 0, at: now) + actions
     }
 
-    /// A batch of checks has ended.
+    /// Handles the findings of a batch of replica checks.
     mutating func checked(
         _ findings: TreeSearches.Findings, _ stored: TreeRetention, _ index: TreeIndex,
         at now: Instant

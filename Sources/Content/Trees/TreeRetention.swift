@@ -38,7 +38,7 @@ package struct TreeRetention: Sendable {
     package private(set) var samples = StoredSamples()
     /// How full the store and its disk are.
     package private(set) var room = StoreRoom()
-    /// The bytes last sent to the store in `exempt`.
+    /// The size last reported to the store as exempt from its budget.
     private var toldExemptBytes: UInt64 = 0
     /// Whether the store has reported its usage since the last drop.
     private var isUsageCurrent = true
@@ -98,8 +98,8 @@ package struct TreeRetention: Sendable {
 
     /// The delay before the next eviction sweep.
     ///
-    /// It lets the last drop take effect, to avoid evicting too much. It is short when uploads and
-    /// outputs are about to be refused, but grows with the number of trees.
+    /// It gives the last eviction time to free space, to avoid evicting too much. It is short when
+    /// uploads and outputs are about to be refused, but grows with the number of trees.
     var pause: Duration {
         guard room.diskExcessBytes > 0 || room.isOverBudget else { return timing.repairDelay }
         return min(.milliseconds(500) + .microseconds(50) * trees.count, timing.repairDelay)
@@ -175,7 +175,7 @@ package struct TreeRetention: Sendable {
     /// Records the disk's reported usage.
     mutating func measured(_ disk: DiskRoom) { room.disk = disk }
 
-    /// Schedules a sweep and updates the store's exemption after `room` changes.
+    /// After disk usage changes, schedules an eviction sweep and updates the budget-exempt size.
     mutating func review(at now: Instant) -> [Action] {
         var actions = isUnderPressure ? alarm.set(now + pause) : []
         let exempt = room.exemptBytes
@@ -236,8 +236,8 @@ package struct TreeRetention: Sendable {
 
     /// Whether the table is recent enough to include every task that references a local tree.
     ///
-    /// Matching a peer's table shows that. Under load they may never match, so a long-held lease
-    /// also counts.
+    /// That holds once it has matched a peer's table. Under load the tables may never match, so
+    /// holding a lease for a long time also counts.
     private func isTableCurrent(hasPeers: Bool, at now: Instant) -> Bool {
         guard let inTouchSince else { return false }
         let wait = hasTableAgreed || !hasPeers ? timing.evictionGrace : timing.unnamedGrace

@@ -11,12 +11,12 @@ package struct TreeService: Sendable {
     package enum Command {
         /// Get a tree onto this node; ends with `Action.treeArrived` or `.treeUnavailable`.
         case need(BlobDigest)
-        /// Wait until this many nodes, this one included, store a tree; `preferring` is asked
+        /// Replicate a tree until `copies` nodes, including this one, store it; try `preferring`
         /// first.
         case copy(BlobDigest, for: TreeCopies.Owner, copies: Int, preferring: NodeID? = nil)
         /// Find the peers that store a tree.
         case locate(BlobDigest, for: TreeSearches.Owner)
-        /// Remember that a peer has just made a tree that no task names.
+        /// Remember which peer stores a new tree that no task references.
         case hint(BlobDigest, holder: NodeID)
         /// Keep the outputs of a task or array from being evicted, or stop doing so.
         case pinOutputs(of: TaskID, Bool)
@@ -28,7 +28,7 @@ package struct TreeService: Sendable {
         case check([BlobDigest])
         /// Fetch the missing blobs of damaged trees.
         case mend
-        /// Tell a client how many reachable nodes store each of these trees, up to two, or which.
+        /// Tell a client which reachable nodes store each tree, or only how many (up to two).
         case count([BlobDigest], for: TreeSearches.Owner)
         case found(TreeSearches.Findings)
         case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID])
@@ -42,15 +42,15 @@ package struct TreeService: Sendable {
         case sweep
     }
 
-    /// How many of the highest-ranked peers the first wave of a search asks.
+    /// How many peers, in rendezvous hashing order, a search for a tree asks first.
     private static let likelyRanks = 3
-    /// How many hints are remembered.
+    /// The most remembered hints about which peer stores an unreferenced tree.
     private static let hintsMax = 64
 
     private let node: NodeID
     private let timing: BlobTiming
     private let mutation: NodeMutation?
-    /// Which trees the task table names.
+    /// Which trees the task table references.
     package private(set) var index: TreeIndex
     /// Which trees are on this node's disk.
     package private(set) var stored: TreeRetention
@@ -63,7 +63,7 @@ package struct TreeService: Sendable {
     private var data = DataCopies()
     /// The reachable peers that have `FeatureLevel.files`.
     private var peers: [NodeID] = []
-    /// The peers whose copies do not count during a handover.
+    /// The peers whose replicas don't count while this node hands over trees to leave or drain.
     private var avoided: [NodeID] = []
     private var hints: [(tree: BlobDigest, holder: NodeID)] = []
     private var counter: QueryCounter
@@ -175,7 +175,7 @@ package struct TreeService: Sendable {
     /// Records that a peer's task table matched this node's.
     package mutating func tableAgreed() { stored.tableAgreed() }
 
-    /// Copies the trees to peers for a leave or drain; done at `repair.isHandoverOver`.
+    /// Starts copying all trees to peers for a leave or drain, until `repair.isHandoverOver`.
     package mutating func startHandover(at now: Instant) -> [Action] {
         repair.startHandover(hasTrees: stored.count > 0, at: now)
     }
@@ -199,7 +199,7 @@ package struct TreeService: Sendable {
         stored.digests.compactMap { repair.partner(of: $0) == nil ? index[$0] : nil }
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer, unless it is obsolete.
     mutating func expired(_ timer: Timer, _ table: TaskTable, at now: Instant) -> [Action] {
         switch timer {
         case .search(let id): return searches.expired(id, peers: peers, at: now)
@@ -234,7 +234,7 @@ package struct TreeService: Sendable {
         return timers + drop(dropped) + steps
     }
 
-    /// A data set whose copy could make room, if other nodes promise to keep theirs.
+    /// Picks a data set version that this node could evict, if peers promise to keep their copies.
     private mutating func takeSpareData(at now: Instant) -> BlobDigest? {
         guard stored.room.excessBytes > 0, !eviction.isHandingOver, !keepers.isEmpty else {
             return nil

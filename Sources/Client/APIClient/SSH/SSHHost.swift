@@ -1,9 +1,9 @@
 package import ControlAPI
 
-/// A machine that the user's own `ssh` reaches: `[USER@]HOST[:PORT]`, with or without `ssh://`.
+/// A machine to log in to with the user's `ssh`, written `[ssh://][USER@]HOST[:PORT]`.
 ///
-/// No name has a character that a shell or `ssh` would act on, because `ProxyCommand` and `Match exec`
-/// put names into shell text.
+/// User and host names never contain characters that are special to a shell or `ssh`, because
+/// `ProxyCommand` and `Match exec` insert them into shell commands.
 package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
     /// The prefix of nodes that are reached through ssh.
     package static let scheme = "ssh://"
@@ -12,9 +12,11 @@ package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
     let user: String?
     /// A name, an alias of ssh's configuration, or an address without brackets.
     package let host: String
-    /// `nil` leaves the port to ssh's configuration.
+    /// The ssh port; `nil` leaves it to ssh's configuration.
     package let port: UInt16?
 
+    /// Parses `[ssh://][USER@]HOST[:PORT]`.
+    ///
     /// - Throws: `InvalidInput`, which says what is wrong but does not repeat `text`.
     package init(_ text: String) throws(InvalidInput) {
         var rest = text.dropFirst(text.hasPrefix(Self.scheme) ? Self.scheme.count : 0)
@@ -44,7 +46,7 @@ package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
             + (port.map { ":\($0)" } ?? "")
     }
 
-    /// The host's node, as `--node` takes it.
+    /// The `--node` value that selects this host's node.
     package var node: String { Self.scheme + description }
 
     /// The `ssh` command line that runs `command` in the host's login shell.

@@ -20,7 +20,7 @@ final class SSHProcess: Sendable {
 
     /// The timeout of a login that can't prompt at the terminal.
     private static let loginTimeMax: Duration = .seconds(30)
-    /// The delay before ssh's messages are shown: it may wait for a key touch or a web login.
+    /// How long a login runs before ssh's messages, such as "touch your key", are shown.
     private static let quietTime: Duration = .seconds(3)
     /// How often a login checks its timeout and ssh's child processes.
     private static let lookInterval: Duration = .milliseconds(20)
@@ -80,7 +80,7 @@ final class SSHProcess: Sendable {
         Self.unreaped.withLock { $0.append(self) }
         defer { Self.unreaped.withLock { $0.removeAll { $0 === self } } }
         var (printed, said) = ([UInt8](), [UInt8]())
-        // Without a terminal, `stop` signals ssh's whole group, so no watcher is needed.
+        // Track ssh's proxy processes only with a terminal; otherwise `stop` signals them too.
         let (proxies, begin) = (prompts.usesTerminal ? ProxyWatcher(of: ssh) : nil, WakingClock.now)
         let isReady = awaitGreeting(link, errors, &printed, &said) { proxies?.look() }
         let mayHaveAsked = prompts.usesTerminal && WakingClock.now - begin > Self.quietTime
@@ -105,8 +105,8 @@ final class SSHProcess: Sendable {
 
     private func spawn() throws -> (ssh: Child, link: Descriptor, errors: Descriptor) {
         let isAttended = prompts.usesTerminal
-        // Don't be a control master, whose exit would cut off other sessions. The timeout must
-        // allow for a jump host's prompt.
+        // Don't let ssh be a control master, whose exit would cut off other sessions. The connect
+        // timeout must leave time to answer a jump host's prompt.
         let settings = [
             "ControlMaster=no", "ServerAliveInterval=5", "ServerAliveCountMax=3",
             "ConnectTimeout=\(isAttended ? 30 : 10)",
@@ -131,7 +131,7 @@ final class SSHProcess: Sendable {
         }
     }
 
-    /// Skips what login scripts print, and reads nothing beyond the greeting.
+    /// Reads through the bridge's greeting and no further, skipping the output of login scripts.
     private func awaitGreeting(
         _ link: Descriptor, _ errors: Descriptor, _ printed: inout [UInt8], _ said: inout [UInt8],
         whileIdle: () -> Void

@@ -5,14 +5,14 @@ package import OperatingSystem
 package enum SSHPrompts: Sendable {
     /// No prompts.
     case never
-    /// Only for a jump host, and only through the user's own `SSH_ASKPASS` program.
+    /// Only a jump host's login may prompt, and only through the user's `SSH_ASKPASS` program.
     case offTerminal
-    /// At the terminal or, without one, through the user's `SSH_ASKPASS` program.
+    /// Prompts appear at the terminal or, without one, through the user's `SSH_ASKPASS` program.
     case allowed
 
     /// Whether ssh has a terminal on which it can ask.
     package static let hasTerminal = Descriptor(path: "/dev/tty") != nil
-    /// Whether the user has a program through which ssh can ask.
+    /// Whether the user has an `SSH_ASKPASS` program for ssh's prompts.
     package static let hasProgram = Askpass.usersProgram != nil
 
     var usesTerminal: Bool { self == .allowed && Self.hasTerminal }

@@ -14,7 +14,7 @@ import Synchronization
 /// The socket stays when the session ends, and serves the next one.
 final class SSHTunnel: Sendable {
     private struct State {
-        /// Refers to the listening socket, which has no name.
+        /// An `O_PATH` descriptor through which the unlinked listening socket is reached.
         var entrance: Descriptor?
         var session: (any Channel)?
         var refusal: Unreachable?

@@ -16,7 +16,7 @@ final class TunnelStream: ChannelDuplexHandler {
     static let causeHeader = "magpie-cause"
     static let remedyHeader = "magpie-remedy"
 
-    /// The flow-control window: twice ssh's own, since ours is renewed only when half is used.
+    /// The flow-control window: twice ssh's, since HTTP/2 refills it only when half is used.
     private static let windowSizeBytes = 4 << 20
     /// The stream limit, above the number of connections that a daemon allows one user.
     private static let streamCountMax = 8_192

@@ -13,7 +13,7 @@ package struct ArrayOutput {
     /// The ended chunks that have something to print.
     private var unprinted = RangeSet<Int>()
 
-    /// Takes the array's full ID; without `keepsOrder`, chunks are printed as they end.
+    /// `array` is the full ID; chunks print in index order with `keepsOrder`, or else as they end.
     package init(
         of array: String, _ connection: Connection, keepsOrder: Bool, printer: MemberPrinter
     ) {

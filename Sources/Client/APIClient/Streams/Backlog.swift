@@ -48,7 +48,7 @@ package final class Backlog<Element: Sendable>: Sendable {
     private let buffer: Buffer
     private let producer: Task<Void, Never>
 
-    /// Starts `produce`.
+    /// Starts running `produce`, which fills the buffer up to a total weight of `weightMax`.
     package init(weightMax: Int, produce: @escaping @Sendable (Add) async throws -> Void) {
         let buffer = Buffer(weightMax: weightMax)
         self.buffer = buffer

@@ -13,7 +13,7 @@ package struct ChunkFeed {
     /// How many frames are buffered; large batches save round trips.
     private static let framesMax = 2_048
 
-    /// Starts with no chunk handled.
+    /// Creates a feed that has delivered no chunk yet.
     package init(of array: String, _ connection: Connection) {
         self.connection = connection
         self.array = array

@@ -49,7 +49,7 @@ extension Connection {
         throw ClientExit(code)
     }
 
-    /// Runs a program in a task up to its end, and drops its output.
+    /// Runs a program in a task, waits for it to exit, and discards its output.
     package func exec(quietly command: [String], in id: String) async throws {
         let (path, request) = ("\(APIPaths.task(id))/exec", ExecRequest(command: command))
         for try await _ in try await stream(path, method: .POST, request, accept: APIPaths.frames) {

@@ -31,7 +31,7 @@ package final class InputForwarder: @unchecked Sendable {
     private var tasks: [Task<Void, Never>] = []
     private var pending: PendingInput
 
-    /// How much is read at once, in bytes; a node takes no more.
+    /// The most bytes read at once, which is also the most that a node accepts per request.
     private static let chunkSizeBytesMax = 64 << 10
     private static let pause: Duration = .milliseconds(100)
 
@@ -60,7 +60,7 @@ package final class InputForwarder: @unchecked Sendable {
         lock.withLock { self.tasks = tasks }
     }
 
-    /// Stops forwarding after the program's end; `task` shows whether its input closed early.
+    /// Stops forwarding after the program exits; records a loss if `task`'s input closed early.
     package func end(of task: TaskView? = nil) {
         let tasks = lock.withLock {
             if task?.has(.inputClosed) == true { pending.lose(AttemptFact.inputClosed.rawValue) }
@@ -86,7 +86,7 @@ package final class InputForwarder: @unchecked Sendable {
                 let node = try await connection.pinned()
                 _ = try await node.readFrames("\(APIPaths.task(task))/attach", method: .POST) {
                     (frames: [ExecSessionFrame]) -> Never? in
-                    // An exit frame may report an unreachable node, so don't count it as contact.
+                    // An exit frame is no sign of life: it may say that the node is unreachable.
                     if !frames.contains(where: { $0.exitCode != nil }) { heard() }
                     for frame in frames {
                         guard let id = frame.call else { continue }

@@ -3,8 +3,8 @@ import Foundation
 
 /// Gathers the last lines of a log from its frames, in bounded memory.
 ///
-/// Each stream of each rank has lines of its own, so that a progress bar on one overwrites nothing of
-/// another. Lines are in the order in which they were last written to.
+/// Lines are tracked per stream and rank, so that one stream's progress bar overwrites no other
+/// stream's text. Lines are ordered by their latest write.
 struct LastLines {
     private struct Line {
         let rank: Int?

@@ -42,7 +42,7 @@ package struct LogFeed {
         package var task: TaskView?
         /// Why the rest of the output is missing.
         package var gap: String?
-        /// Whether output was gone before it was read.
+        /// Whether part of the log was lost before it could be read.
         package var hasGap = false
         /// Whether any output is missing.
         package var lacksOutput: Bool { hasGap || gap != nil }
@@ -85,7 +85,7 @@ package struct LogFeed {
         return try await request(follows: false, take) ?? Ending(hasGap: hasGap)
     }
 
-    /// Records a frame's cursor and gap; a new attempt clears an earlier attempt's gap.
+    /// Records a frame's cursor and whether output is missing; a new attempt resets `hasGap`.
     mutating func heed(_ frame: LogFrame) {
         if frame.hasGap == true { hasGap = true }
         if frame.isNewAttempt == true { hasGap = false }

@@ -5,16 +5,16 @@ import Glibc
 
 /// Prints the output of an array's members, one member after another.
 ///
-/// It holds no member's output. After a broken connection the node sends a chunk again from its
-/// start, and the printer drops what it has printed.
+/// It does not buffer a member's whole output. After a disconnect the node resends the chunk from
+/// its start, and the printer skips the bytes that it has already printed.
 package struct MemberPrinter {
-    /// What precedes each line of a member; `nil` for output as it is.
+    /// Returns the prefix for each line of an array member; if `nil`, lines are not tagged.
     package var tag: ((UInt32) throws -> String)?
     /// If set, prefixes each line with a timestamp.
     package var stamps: LineTimestamper?
     /// Writes bytes to a descriptor.
     var write: ([UInt8], Int32) throws(WriteFailure) -> Void = LiveLine.deliver
-    /// Called once for each member that is not complete, after its output was written.
+    /// Called once for each array member that did not succeed, after its output was written.
     package var memberFailed: ((UInt32, MemberEndView) throws -> Void)?
     /// Whether a node could not read some of the output.
     package private(set) var hasGap = false
@@ -43,7 +43,7 @@ package struct MemberPrinter {
     /// Creates a printer without prefixes.
     package init() {}
 
-    /// Expects the current chunk again from its start.
+    /// Prepares for the node to resend the current chunk from its start.
     mutating func rewind() {
         for index in streams.indices { streams[index].receivedBytes = 0 }
     }

@@ -8,10 +8,10 @@ struct NodeAbsence {
     /// Records that the node was reachable until now.
     mutating func noteSign() { outage.end() }
 
-    /// Records data from the node, so that its next outage is reported again.
+    /// Records that the node has sent data, so that its next outage is reported again.
     mutating func noteReturn() { self = NodeAbsence() }
 
-    /// Reports an outage that outlasts a restart, and throws if it lasts too long.
+    /// Reports an outage that is longer than a node restart; throws once it is time to give up.
     mutating func check(_ connection: Connection, task: String, after error: (any Error)? = nil)
         throws(ClientFailure)
     {

@@ -11,7 +11,7 @@ package enum OutputTail {
     /// The log's idle timeout; a hint is not worth a long wait.
     private static let logWaitMax: Duration = .seconds(5)
 
-    /// The last lines of a task, or of an array's first failed member; `nil` if they cannot be had.
+    /// The last output lines of a task, or of an array's first failed member; `nil` if unavailable.
     package static func of(_ task: TaskView, _ connection: Connection) async -> String? {
         var node = connection
         node.silenceMax = logWaitMax

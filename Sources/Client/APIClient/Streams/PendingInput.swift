@@ -23,7 +23,7 @@ struct PendingInput {
     /// It is just under `ExecSessionCommand.silenceMax`, as the node's timer may start earlier.
     static let absenceMax = ExecSessionCommand.silenceMax - .seconds(3)
 
-    /// Starts empty; without `isSent`, the input has already ended.
+    /// Creates an empty buffer; if `isSent` is false, the input counts as already at end of file.
     init(isTyped: Bool, isSent: Bool) {
         self.isTyped = isTyped
         isAtEnd = !isSent

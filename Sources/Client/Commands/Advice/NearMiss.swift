@@ -3,7 +3,7 @@ enum NearMiss {
     /// Longer words are not compared.
     private static let lengthMax = 64
 
-    /// The candidate within two edits of `word`, or else the shortest with that prefix.
+    /// The candidate within two edits of `word`, or else the shortest that starts with `word`.
     static func of(_ word: String, among candidates: [String]) -> String? {
         let typed = Array(word.lowercased().utf8)
         guard (2...lengthMax).contains(typed.count) else { return nil }

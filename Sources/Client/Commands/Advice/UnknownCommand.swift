@@ -2,7 +2,7 @@ import ArgumentParser
 
 /// Suggests a replacement for an unknown command.
 enum UnknownCommand {
-    /// Our command for each of docker's, Slurm's, Ray's and kubectl's.
+    /// Maps Magpie's commands to their equivalents in docker, Slurm, Ray and kubectl.
     private static let spellings: KeyValuePairs<String, [String]> = [
         "run": ["srun"], "run -d": ["submit", "create"], "slurm sbatch": ["sbatch"],
         "list": ["squeue", "queue", "jobs", "tasks"],

@@ -13,7 +13,7 @@ struct UnknownOption {
     /// The command's long options, without dashes.
     private let known: [String]
 
-    /// Our option for each of Slurm's, docker's and Ray's.
+    /// Maps Magpie's options to their equivalents in Slurm, docker and Ray.
     private static let spellings: KeyValuePairs<String, [String]> = [
         "memory": ["--mem", "-m", "--mem-per-cpu", "--mem-per-gpu", "--memory-reservation"],
         "cpus": ["--cpus-per-task", "-c", "--cores", "--num-cpus", "--cpu-shares", "--mincpus"],
@@ -45,7 +45,7 @@ struct UnknownOption {
         "cron": ["--schedule"],
     ]
 
-    /// What to do about options that have no counterpart.
+    /// Advice for other tools' options that have no equivalent in Magpie.
     private static let remedies: KeyValuePairs<String, [String]> = [
         "omit it: a container is always removed when its task ends": ["--rm"],
         "give the command after the options, as in: sh -c 'COMMAND'": ["--wrap"],

@@ -7,7 +7,7 @@ enum CSV {
     /// The characters that start a formula, including their full-width forms.
     private static let formulaStarts = Set("=+-@\u{FF1D}\u{FF0B}\u{FF0D}\u{FF20}".unicodeScalars)
 
-    /// One record, with its CRLF; a cell that `isNumber` keeps its sign without an apostrophe.
+    /// Formats one CSV line with its CRLF; numbers are not escaped, even if they start with a sign.
     static func record(_ cells: [String], isNumber: (String) -> Bool = { _ in false }) -> String {
         cells.map { isNumber($0) ? $0 : field($0) }.joined(separator: ",") + "\r\n"
     }

@@ -22,7 +22,7 @@ struct DataCommand: AsyncParsableCommand {
         ], defaultSubcommand: DataListCommand.self)
 }
 
-/// `client data list`: lists the kept versions.
+/// `client data list`: lists the stored versions of data sets.
 struct DataListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
@@ -32,7 +32,7 @@ struct DataListCommand: AsyncParsableCommand {
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
 
-    /// How many nodes a row names, except with `-o wide`.
+    /// The most node names shown in a row, except with `-o wide`.
     private static let nodesMax = 4
 
     func run() async throws {
@@ -90,7 +90,7 @@ struct DataPutCommand: AsyncParsableCommand {
     }
 }
 
-/// `client data get`: copies a set to this machine.
+/// `client data get`: copies a data set to this machine.
 struct DataGetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "get", abstract: "Copy a data set, or a part of it, to this machine.")
@@ -110,7 +110,7 @@ struct DataGetCommand: AsyncParsableCommand {
     }
 }
 
-/// `client data rm`: removes sets or versions.
+/// `client data rm`: removes data sets, or versions of them.
 struct DataRemoveCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove data sets, or earlier versions.",

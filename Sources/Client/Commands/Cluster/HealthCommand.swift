@@ -61,7 +61,7 @@ struct HealthCommand: AsyncParsableCommand {
         return health
     }
 
-    /// A health report for an unreachable daemon, so that monitors get the usual format.
+    /// A health report for an unreachable daemon, so that monitoring tools get the usual format.
     private static func report(of error: Unreachable) -> HealthView {
         var health = HealthView(
             healthy: false, canStartWork: false, summary: "The cluster's state is unknown.",

@@ -23,7 +23,7 @@ struct LimitsCommand: AsyncParsableCommand {
         defaultSubcommand: LimitsListCommand.self)
 }
 
-/// `client limits list`: the limits, with what counts against them.
+/// `client limits list`: shows the limits, and how much of each is in use.
 struct LimitsListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list", abstract: "Show each submitter's use and limits.", aliases: ["ls"])

@@ -78,7 +78,7 @@ struct LoginCommand: AsyncParsableCommand {
         do {
             return try await connection.access()
         } catch let error as Unreachable where error.isDistrusted && isPinned {
-            // The pinned certificate just matched, so it must be CA-signed or invalid.
+            // TLS rejected a certificate that matches the pin, so it is CA-signed or invalid.
             throw ClientFailure(
                 "login \(connection.name): the node's certificate is signed by a CA, or is "
                     + "no longer valid; to trust the CA, use --ca FILE or --ca system")

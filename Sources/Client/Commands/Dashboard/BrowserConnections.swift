@@ -6,7 +6,7 @@ import Synchronization
 /// At the limit, the oldest connection without a session is closed. So another local user cannot
 /// lock the browser out by holding connections.
 final class BrowserConnections: Sendable {
-    /// The connection limit: half of a node's limit per address; a browser opens six.
+    /// The most open connections: half of what a node allows one address (a browser needs six).
     static let countMax = 128
 
     private struct Entry {
@@ -17,7 +17,7 @@ final class BrowserConnections: Sendable {
     /// The connections, oldest first; `nil` after `closeAll`.
     private let entries = Mutex<[Entry]?>([])
 
-    /// Tracks a connection until it closes; closes it at once if all others have sessions.
+    /// Tracks a connection; at the limit, closes it at once if all the others have sessions.
     func add(_ channel: any Channel) {
         let surplus = entries.withLock { entries -> (any Channel)? in
             entries?.append(Entry(channel: channel))
@@ -32,7 +32,7 @@ final class BrowserConnections: Sendable {
         }
     }
 
-    /// Records that a connection has presented a session.
+    /// Records that a connection has sent valid session credentials.
     func noteSession(on channel: any Channel) {
         entries.withLock { entries in
             guard let index = entries?.firstIndex(where: { $0.channel === channel }) else { return }

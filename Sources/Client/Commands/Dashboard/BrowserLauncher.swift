@@ -21,7 +21,7 @@ struct BrowserLauncher {
     func open(_ link: String, failed: @escaping @Sendable (String) -> Void) {
         let program = command.first ?? ""
         var browser = Invocation(searching: command + [link])
-        // The browser outlives the client, so it gets none of its descriptors, signals or Ctrl-C.
+        // The browser outlives the client, so don't share descriptors, ignored signals or Ctrl-C.
         (browser.closesOthers, browser.ignoredSignals, browser.group) = (true, .nothing, .own)
         do {
             let child = try browser.start()

@@ -12,10 +12,10 @@ struct BrowserRequest: Sendable {
     var isTooLarge = false
 }
 
-/// Collects the requests of one connection, and closes it when the next one takes too long.
+/// Assembles one connection's HTTP requests, and closes it if a request is too slow to arrive.
 ///
-/// NIO's pipelining handler, which comes before this one, holds a request back until the previous one
-/// is answered.
+/// NIO's pipelining handler, which precedes this handler, holds each request back until the
+/// previous one is answered.
 final class BrowserRequestHandler: ChannelDuplexHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias OutboundIn = HTTPServerResponsePart

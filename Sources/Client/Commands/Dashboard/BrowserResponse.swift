@@ -6,7 +6,7 @@ import NIOHTTP1
 
 /// Writes the response to one request of a browser.
 struct BrowserResponse {
-    /// Headers of the node's responses that concern only its own connection, or that grant access.
+    /// The node's response headers that are not relayed: hop-by-hop and access-granting ones.
     private static let droppedHeaders: Set = [
         "connection", "keep-alive", "transfer-encoding", "upgrade", "trailer", "set-cookie",
         "www-authenticate",
@@ -37,7 +37,7 @@ struct BrowserResponse {
             refusal.status, ["content-type": "application/json"], ByteBuffer(bytes: body))
     }
 
-    /// Sends the browser to its new session, and closes.
+    /// Sets the session cookie, redirects the browser to `location`, and closes the connection.
     func redirect(to location: String, cookie: String) async throws {
         try await finish(.seeOther, ["location": location, "set-cookie": cookie], ByteBuffer())
     }

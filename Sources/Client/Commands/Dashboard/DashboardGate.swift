@@ -22,7 +22,7 @@ struct DashboardGate: Sendable {
     private static let loopbackHosts = ["127.0.0.1", "localhost", "[::1]"]
 
     private var sessions = DashboardSessions()
-    /// How the user gets a new link, as the start of a sentence.
+    /// Instructions for getting a new one-time link, which start a sentence in error messages.
     private let renewal: String
 
     init(renewal: String) {

@@ -9,16 +9,17 @@ struct DashboardSessions: Sendable {
             String(Int.random(in: 0x100...0x1FF), radix: 16).dropFirst()
         }.joined()
 
-        /// Compares in constant time, as keys are compared.
+        /// Compares the secret with `other` in constant time.
         func matches(_ other: some StringProtocol) -> Bool {
             SymmetricKey(data: Array(text.utf8)) == SymmetricKey(data: Array(other.utf8))
         }
     }
 
-    /// What a browser must present with every request.
+    /// The secret URL path and the cookie that a browser must send with every request.
     ///
-    /// Browsers send a cookie to every port of a host, but only below the cookie's path. So a secret
-    /// path hides the cookie from other servers on loopback, and the cookie makes a copied address useless.
+    /// Browsers send a cookie to every port of a host, but only below the cookie's path. So the
+    /// secret path hides the cookie from other servers on loopback, and the cookie makes a copied
+    /// URL useless.
     struct Session: Sendable {
         let path = Secret()
         let cookie = Secret()

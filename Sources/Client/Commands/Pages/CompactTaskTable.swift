@@ -10,10 +10,10 @@ enum CompactTaskTable {
         "ID", "STATE", "AGE", "TIME", "SUBMITTER", "NODE", "NAME", "COMMAND",
     ]
     private static let (nameColumns, commandColumn) = (4...6, 7)
-    /// The width kept for the command, by cutting names down to `nameWidthMin`.
+    /// The width reserved for the command column; task names shrink to `nameWidthMin` to free it.
     private static let commandWidthWanted = 16
     private static let nameWidthMin = 9
-    /// No terminal shows more of a command than this.
+    /// The most characters of a command that are kept, since no terminal is wider.
     private static let commandLengthMax = 512
 
     /// Shortens an ID to its last group, 48 random bits, since its start is a timestamp.

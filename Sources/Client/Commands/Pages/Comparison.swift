@@ -5,15 +5,15 @@ import Foundation
 import Model
 import Workspace
 
-/// The table that `client compare` prints: a row for each member or task.
+/// The table that `client compare` prints: a row for each array member or task.
 struct Comparison {
-    /// A member or a task.
+    /// One compared array member or task.
     struct Row {
         let task: TaskView
-        /// The ID of the task or member, which after a retry may be one of an earlier array.
+        /// The ID of the task or array member; after a retry, it may refer to the original array.
         let id: String
         let view: RowView
-        /// The grid's values, the entry, or the task's labels.
+        /// The parameters: an array member's grid values or input entry, or a task's labels.
         let values: [(name: String, text: String)]
         let readings: [ResultReader.Reading]
     }
@@ -24,9 +24,9 @@ struct Comparison {
         var title: String?
         /// The cell's exact text; empty if the row has none.
         let text: (Row) -> String
-        /// The cell in a table, if that differs.
+        /// Returns the cell's text for display in a table, where that differs from the exact text.
         var shown: ((Row) -> String?)?
-        /// Whether it comes from a file.
+        /// Whether the column's values are read from a result file.
         var isResult = false
     }
 
@@ -34,12 +34,12 @@ struct Comparison {
     private let files: [String]
     private var columns: [Column] = []
 
-    /// How many rows a notice names for one cause, and how many causes for one file.
+    /// The most rows listed per cause, and causes per file, in a notice about unreadable files.
     private static let namedMax = 5
-    /// The least room that a table leaves for the last line.
+    /// The minimum width of the LAST LINE column.
     private static let lineColumnsMin = 20
 
-    /// `files` are the paths of the rows' readings, as they were typed.
+    /// Builds the columns; `files` are the result files read for each row, as the user typed them.
     init(_ rows: [Row], files: [String]) {
         (self.rows, self.files) = (rows, files)
         let values = rows.flatMap { $0.values.map(\.name) }.distinct.map { name in
@@ -152,7 +152,7 @@ struct Comparison {
         columns.first.map { $0.shown?(row) ?? $0.text(row) } ?? row.id
     }
 
-    /// The columns that tell the rows apart, besides their values.
+    /// The columns that identify a row, such as its array index, task ID or name.
     private var identity: [Column] {
         guard !isOneArray else {
             return [Column(key: "member", title: "MEMBER") { "\($0.view.index ?? 0)" }]
@@ -192,7 +192,7 @@ struct Comparison {
         }
     }
 
-    /// A long fraction with six significant digits.
+    /// Rounds a long decimal number to six significant digits; other text is unchanged.
     private static func rounded(_ text: String) -> String {
         guard text.count > 9, Int(text) == nil, let number = ResultFile.value(of: text) else {
             return text
@@ -220,7 +220,7 @@ struct Comparison {
         }
     }
 
-    /// A JSON number, or a string for what JSON lacks, such as `nan`.
+    /// Encodes as a JSON number, or as a string if JSON cannot represent it, as with `nan`.
     private struct Number: Encodable {
         let text: String
 
@@ -236,7 +236,7 @@ struct Comparison {
 }
 
 extension SpecView {
-    /// The short name of the commit, with a `+` if there were changes.
+    /// The abbreviated Git commit hash, with a `+` if there were uncommitted changes.
     var commitText: String? {
         localCommit.map { $0.prefix(12) + (localChanges == true ? "+" : "") }
     }

@@ -1,9 +1,9 @@
 import Console
 import ControlAPI
 
-/// Writes a long list to standard output as it is made, in blocks.
+/// Streams a long list to standard output, in blocks.
 ///
-/// Its methods throw `ClientExit` once nothing can be written; the cause is reported at the exit.
+/// Its methods throw `ClientExit` if a write fails; the cause is reported when the client exits.
 struct ListWriter {
     private let write: ([UInt8]) throws -> Void
     private var block: [UInt8] = []

@@ -3,12 +3,12 @@ import ControlAPI
 
 /// Describes a task's ranks for people.
 enum RankText {
-    /// What a list shows before the command; empty for a task without ranks.
+    /// The node count, like `[2 nodes] `, shown before a listed command; empty without ranks.
     static func prefix(of task: TaskView) -> String {
         task.ranks.map { $0.count == 1 ? "[1 node] " : "[\($0.count) nodes] " } ?? ""
     }
 
-    /// A row for each rank; nothing until one has a node.
+    /// A table with a row for each rank; empty until some rank is assigned to a node.
     static func table(of task: TaskView) -> [String] {
         guard let ranks = task.ranks, ranks.contains(where: { $0.node != nil }) else { return [] }
         var table = Table(header: ["RANK", "STATE", "EXIT", "NODE", "CPU TIME", "PEAK", "REASON"])

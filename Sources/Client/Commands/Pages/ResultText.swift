@@ -14,7 +14,7 @@ enum ResultText {
         "October", "November", "December",
     ]
 
-    /// A local day, such as `30 March`; with the year if distant, or the full time if near.
+    /// A local date like `30 March`, with the year beyond 180 days; the full time within two days.
     static func day(_ time: WallTime, now: WallTime) -> String {
         let text = ClockZone.local.text(time)
         let date = text.prefix(10).split(separator: "-").compactMap { Int($0) }
@@ -33,7 +33,7 @@ enum ResultText {
         return text + (task.schedule == nil ? "" : ", unless newer runs take its place")
     }
 
-    /// The size of a task's unfetched results, and their node if only one has them.
+    /// The size of a task's unfetched results, plus the node's name if only one node stores them.
     private static func sizeText(of task: TaskView, isLost: Bool, isEndangered: Bool) -> String? {
         guard let results = task.results else { return nil }
         guard results.state != .removed else { return "removed" }

@@ -6,7 +6,7 @@ struct SpooledTable {
     private let spool = Spool()
     private var widths: [Int]
 
-    /// Separates cells in the spool; escaped text has none.
+    /// The byte between cells in the spool: a tab, which escaped text never contains.
     private static let separator = UInt8(ascii: "\t")
 
     init(header: [String]) throws(InvalidInput) {

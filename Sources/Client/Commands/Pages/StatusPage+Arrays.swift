@@ -70,7 +70,7 @@ extension StatusPage {
 }
 
 extension DependencyStatusView {
-    /// What the parent must do, as a verb.
+    /// The verb for what the awaited task must do: `complete`, `fail`, `start` or `end`.
     var awaitedEnd: String {
         ["success": "complete", "failure": "fail", "start": "start"][condition] ?? "end"
     }

@@ -32,7 +32,7 @@ extension StatusPage {
         let remark =
             kept.message.map { "; \($0)" } ?? (kept.final ? ", taken at the end of an attempt" : "")
         let text = "\(CheckpointText.time(of: kept, now: now)), \(UsageText.size(kept.files))"
-        // An older node has only the newest checkpoint, and no name for it.
+        // An older node reports only the newest checkpoint, without a name.
         guard let name = kept.name else {
             return [
                 (label, text + remark), ("  Copy", command("cp", "\(shortID):\(kept.folder)", ".")),

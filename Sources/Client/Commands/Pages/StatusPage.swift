@@ -18,11 +18,11 @@ struct StatusPage {
     var isWide = false
     /// What the task uses at this moment, if it runs.
     var stats: StatsView?
-    /// What earlier attempts wrote outside the checkpoint.
+    /// Notices about files that earlier attempts wrote outside the checkpoint folder.
     var missingFiles: [StoppedAttempts.Finding] = []
     /// The checkpoint that may have made the last attempt fail.
     var suspect: SuspectCheckpoint?
-    /// The options that a retry needs to get past a limit.
+    /// Options for the suggested `client retry`, to raise a limit that the task hit.
     var retryOptions: [String] = []
 
     /// The page for a terminal.
@@ -92,7 +92,7 @@ struct StatusPage {
         [("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Remedy", wait.remedy)]
     }
 
-    /// A priority other than the default, and the schedule that the task is a run of.
+    /// The lines for a non-default priority, and for the schedule that started the task.
     private var queueFields: [Field] {
         [
             ("Priority", task.priority.flatMap { $0 == 0 ? nil : "\($0)" }),
@@ -195,7 +195,7 @@ struct StatusPage {
 
     private static func cpu(_ usage: UsageView, over runTime: Duration?) -> String {
         let total = "\(UsageText.seconds(usage.cpuSeconds)) of CPU time"
-        // Over a shorter time, the container's start would distort the average.
+        // Omit the CPU average below one second: the container's startup would distort it.
         guard let runTime, runTime >= .seconds(1) else { return total }
         let average = usage.cpuSeconds / (runTime / .seconds(1))
         return String(format: "%.2f cores on average, ", average) + total
@@ -250,7 +250,8 @@ struct StatusPage {
             + (missingFiles + keptFiles).flatMap(findingFields)
     }
 
-    /// Notices on attempts' unstored files, and on an attempt that completed while cut off.
+    /// Notices about files that attempts left on their nodes instead of storing them, and about an
+    /// attempt that completed while its node was cut off.
     private var keptFiles: [StoppedAttempts.Finding] {
         task.attempts.compactMap { attempt in
             let (number, outputs) = (attempt.attempt, attempt.outputs ?? [])
@@ -328,7 +329,7 @@ struct StatusPage {
 
     var shortID: String { CompactTaskTable.shortID(task.id) }
 
-    /// A command line for the same node.
+    /// Formats a suggested `client` command line, repeating the user's `--node` option.
     func command(_ name: String, _ arguments: String...) -> String { command(name, arguments) }
 
     func command(_ name: String, _ arguments: [String]) -> String {

@@ -9,12 +9,12 @@ import Workspace
 struct SuspectCheckpoint {
     /// The attempt that failed.
     let attempt: Int
-    /// The previous checkpoint's name and task, which may be the task that was retried.
+    /// The checkpoint to roll back to, and its task; for a retry, that may be the original task.
     var earlier: (name: String, task: String)?
 
-    /// How many of the submitter's newest tasks of this name are searched for the retried one.
+    /// How many of the submitter's newest same-named tasks are searched for a retry's original.
     private static let searchedCountMax = 1_000
-    /// How many tasks with the checkpoint's fencing token are fetched; tasks can share one.
+    /// The most candidates fetched to find a checkpoint's task, as tasks can share a fencing token.
     private static let candidatesMax = 16
 
     /// `nil` unless the task's newest checkpoint is suspect.
@@ -43,7 +43,7 @@ struct SuspectCheckpoint {
             guard let original = try? await connection.task(id),
                 original.keptCheckpoints.contains(where: { $0.name == start.name })
             else { continue }
-            // Take the newest checkpoint before `start`, which may itself have been set aside.
+            // Pick the newest checkpoint before `start`, which need not be one of these two.
             let before = [original.checkpoint, original.previousCheckpoint].compactMap { $0 }.first
             {
                 $0.name != start.name && $0.time <= start.time

@@ -30,7 +30,7 @@ struct DependencyArguments: ParsableArguments {
                 + "in them. Repeatable.", valueName: "arrays"))
     var afterMember: [String] = []
 
-    /// The dependencies, also those of `--upload-from`, with the parents as the user named them.
+    /// The dependencies, including those of `--upload-from`; task names are not yet resolved.
     func parents(uploads: [String], in project: Project?) throws -> [DependencyView] {
         var all =
             try Self.parse(after, "--after", nil) + Self.parse(afterAny, "--after-any", "any")
@@ -44,7 +44,7 @@ struct DependencyArguments: ParsableArguments {
         -> [DependencyView]
     {
         try lists.flatMap { $0.fields(separatedBy: ",") }.flatMap { field in
-            // Blanks separate too, as in "$(client list -o name)".
+            // Split at whitespace too, to accept "$(client list -o name)".
             let names = field.unicodeScalars.split(whereSeparator: \.properties.isWhitespace)
             guard !names.isEmpty else { throw missingTask(flag) }
             return names.map { DependencyView(task: String($0), condition: condition) }

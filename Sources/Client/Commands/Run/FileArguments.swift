@@ -87,7 +87,7 @@ struct FileArguments: ParsableArguments {
             with, withEnv, withoutEnv
         )
         (request.files.noCache, request.files.clearsCache) = (noCache, clearCache)
-        // A project resolves the paths, together with its own.
+        // In a project, `--data` paths are resolved later, along with those in its settings.
         try request.spec.set(
             \.data, from: project == nil ? DataPaths.resolve(data, isHere: here) : data)
         try request.spec.set(\.delete, from: delete)

@@ -22,7 +22,7 @@ struct PlacementArguments: ParsableArguments {
         try spec.set(\.pids, from: pids)
         try spec.set(\.resources, from: resources)
         try spec.set(\.constraints, from: constraints)
-        // Set GPUs after the constraints, since a GPU model adds one.
+        // Set GPUs after the constraints, since a GPU model appends a constraint.
         try spec.set(\.gpus, from: gpus)
         try spec.set(\.nodes, from: nodes)
         try spec.set(\.launcher, from: launcher)

@@ -58,7 +58,7 @@ struct ScheduleAddCommand: SubmittingCommand {
 
     /// Parses the command line again, with the schedule's name moved to `--name`.
     ///
-    /// The parser ends options at the first argument, and so takes the name for the command.
+    /// The first parse stops at the positional name, and mistakes it for the task's command.
     func takingName(from words: [String]) throws -> any ParsableCommand {
         try refuseUnknownOption()
         if command.isEmpty { try refuseCrontabLine() }

@@ -4,7 +4,7 @@ import Console
 import ControlAPI
 import Model
 
-/// `client schedule`: commands that run again and again.
+/// `client schedule`: manages recurring tasks.
 struct ScheduleCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "schedule", abstract: "Run commands at the times of a cron expression.",

@@ -6,9 +6,9 @@ import Model
 
 /// Formats schedules and their runs.
 enum ScheduleText {
-    /// The table of schedules, and below it why some cannot fire.
+    /// The table of schedules, followed by the reasons why any of them cannot start runs.
     ///
-    /// With `now` it is short enough for a terminal: times are relative.
+    /// With `now`, times are relative, so that the table fits a terminal.
     static func table(_ schedules: [ScheduleView], isWide: Bool, relativeTo now: WallTime?)
         -> [String]
     {
@@ -82,7 +82,7 @@ enum ScheduleText {
         return words + RunLine(spec).words.dropFirst(2)
     }
 
-    /// A time of the API, such as `2027-01-04T02:30:00+01:00 (in 3h05m)`.
+    /// Formats an API timestamp, as in `2027-01-04T02:30:00+01:00 (in 3h05m)`.
     static func time(_ text: String?, now: WallTime) -> String? {
         WallTime(api: text).map {
             "\(ClockZone.local.text($0)) (\(DurationText.distance(to: $0, now: now)))"

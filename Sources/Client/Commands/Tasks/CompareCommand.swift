@@ -6,7 +6,7 @@ import FileTrees
 import Model
 import Workspace
 
-/// `client compare`: a row for each member of a sweep, or for each of several tasks.
+/// `client compare`: prints a table that compares an array's members, or several tasks.
 struct CompareCommand: AsyncParsableCommand {
     /// How the rows are printed.
     enum Style: String, ExpressibleByArgument, CaseIterable { case table, csv, json, name }
@@ -107,7 +107,9 @@ struct CompareCommand: AsyncParsableCommand {
         }
     }
 
-    /// A file's path in `/work`; in the task's own project, a relative one starts at the current folder.
+    /// Maps a `--read` path into the task's `/work`.
+    ///
+    /// If the client runs in the task's project, a relative path starts at the current folder.
     private func place(of file: String, in task: TaskView) throws -> String {
         let project = try? Project.find()
         let own =

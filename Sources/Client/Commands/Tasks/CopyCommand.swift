@@ -87,7 +87,7 @@ struct CopyCommand: AsyncParsableCommand {
     /// How many tasks can be followed at once.
     private static let followedMax = 64
 
-    /// The destination; with a selector it may be the only argument.
+    /// The local destination; it may be the only argument if options like `--name` select tasks.
     private var target: String? {
         apart ?? destination ?? (selector.isGiven && source?.first != ":" ? source : nil)
     }
@@ -131,7 +131,7 @@ struct CopyCommand: AsyncParsableCommand {
             + "each, select several with --name or --label, or for a local folder of that name, write \(Shell.quoted("./\(word)"))"
     }
 
-    /// The task and the path that `source` names; the task is empty with a selector.
+    /// Splits `source` into task and path; the task is empty if options like `--name` select it.
     func parts() throws -> (task: String, path: String) {
         guard let source = source ?? (selector.isGiven ? ":" : nil) else {
             throw ValidationError(
@@ -168,7 +168,7 @@ struct CopyCommand: AsyncParsableCommand {
     func run() async throws {
         let (name, path) = try parts()
         let node = try common.connection
-        // Ask the node, since a local name such as `run-12:30` also has a colon.
+        // Ask the node if the destination is a task: local names like `run-12:30` have colons too.
         if let destination, let other = split(destination)?.task, try await node.namesTask(other) {
             throw ClientFailure(refusal(ofSecond: destination), code: 64)
         }
@@ -195,7 +195,7 @@ struct CopyCommand: AsyncParsableCommand {
         throw ClientExit(codes.max() ?? 0)
     }
 
-    /// Copies one of several tasks; its failure does not stop the others.
+    /// Copies one task's files, returning an exit code so that a failure doesn't stop other copies.
     private func code(ofCopying task: String, _ path: String, _ node: Connection) async -> Int32 {
         do {
             try await reporting { try await copy(task, path, node) }

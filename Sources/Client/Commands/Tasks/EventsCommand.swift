@@ -111,15 +111,15 @@ enum EventFormat: String, ExpressibleByArgument, CaseIterable {
 /// Something that has happened to a task.
 struct TaskEvent: Codable, Hashable {
     var time: String?
-    /// `submitted`, `claimed`, `started`, how the attempt ended, or `ended` for the task itself; an
-    /// array that starts no more chunks has `stopped`.
+    /// The event's name: `submitted`, `claimed`, `started`, an attempt's outcome, `ended` (for the
+    /// whole task), or `stopped` (for an array that starts no more chunks).
     var event: String
     var attempt: Int?
     var node: String?
     var token: String?
     var exitCode: Int32?
     var reason: String?
-    /// Who submitted the task; in its history, only on the event `submitted`.
+    /// Who submitted the task; in a task's history, only the `submitted` event sets this.
     var submitter: String?
 
     enum CodingKeys: String, CodingKey {

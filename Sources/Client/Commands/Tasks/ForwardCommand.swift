@@ -56,7 +56,7 @@ struct ForwardCommand: AsyncParsableCommand {
         Output.notice("task \(ended.id) has ended (\(ended.state))")
     }
 
-    /// Throws up front the error that every connection would get.
+    /// Checks that the task's port can be forwarded, to fail now and not at each connection.
     private func check(_ task: TaskView, port: UInt16, _ node: Connection) async throws {
         guard task.array == nil else {
             throw ClientFailure(

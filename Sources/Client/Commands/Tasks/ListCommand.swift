@@ -117,7 +117,7 @@ struct ListCommand: AsyncParsableCommand {
     static func shownState(of task: TaskView) -> String {
         if task.unconfirmed { return "\(task.state) (unconfirmed)" }
         if task.pause != nil, !task.cancelRequested { return "\(task.state) (paused)" }
-        // An array also has `waitsFor` at its --max-parallel, without any outage.
+        // For an array, `waitsFor` need not mean an outage: reaching --max-parallel sets it too.
         let isNodeAway = task.array == nil || task.has(.memberAway)
         if task.waitsFor != nil, isNodeAway, task.state != .queued, !task.isTerminal {
             return "\(task.state) (unreachable)"

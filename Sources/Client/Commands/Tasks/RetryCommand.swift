@@ -50,7 +50,7 @@ struct RetryCommand: AsyncParsableCommand {
     func run() async throws {
         let (connection, changes) = (try common.connection, try changes.read())
         let task = try await connection.findTask(id)
-        // No spec means no access; skip this check, since the node will refuse the retry.
+        // Check `--from`, unless the spec is hidden from us: the node then refuses the retry.
         if let from, task.spec != nil { _ = try task.checkpoint(named: from, connection) }
         // Send `fresh` only for a task with checkpoints: older nodes lack the field.
         let dropsCheckpoints = fresh && task.spec?.checkpoint != nil
@@ -104,12 +104,12 @@ struct RetryArguments: ParsableArguments {
     @Option(for: \.priority, parsing: .unconditional) var priority: String?
     @Flag(for: \.preemptible) var preemptible: Bool
 
-    /// The changes; `nil` if there are none, since older nodes lack the field.
+    /// The requested changes; `nil` if there are none, since older nodes don't know `changes`.
     func read() throws -> RetryChanges? {
         var changes = RetryChanges()
         do {
             try changes.view.set(\.resources, from: resources)
-            // Set the constraints before the GPUs, since a GPU model adds one.
+            // Set the constraints before the GPUs, since a GPU model appends a constraint.
             try changes.view.set(\.constraints, from: constraints)
             try changes.view.set(\.preemptible, from: preemptible)
             let values: KeyValuePairs<PartialKeyPath<SpecView>, String?> = [

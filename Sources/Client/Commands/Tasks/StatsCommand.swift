@@ -34,7 +34,7 @@ struct StatsCommand: AsyncParsableCommand {
         var cpuSeconds: Double
     }
 
-    /// A task or member to measure, or one rank of a task.
+    /// A task or array member to measure, or one rank of a task.
     private typealias Target = (id: String, rank: Int?)
 
     func validate() throws {

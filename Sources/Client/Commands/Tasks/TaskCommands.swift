@@ -78,7 +78,7 @@ struct LogsCommand: AsyncParsableCommand {
         }
     }
 
-    /// Says where to find the output that an array's log does not have yet.
+    /// Tells the user how to read running members' output, which the array's log still lacks.
     private func noteRunningMembers(of array: TaskView, _ connection: Connection) async {
         guard !array.isTerminal, let counts = array.array?.counts, counts[.running] > 0 else {
             return

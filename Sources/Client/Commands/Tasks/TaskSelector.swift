@@ -56,7 +56,7 @@ struct TaskSelector: ParsableArguments {
         throw absence(in: states)
     }
 
-    /// The named or selected tasks, without the arrays that a retry among them continues.
+    /// The named or selected tasks, omitting each array whose retry is also among them.
     func runs(or ids: [String], _ connection: Connection) async throws -> [TaskView] {
         var (found, seen) = ([TaskView](), Set<String>())
         for id in try await tasks(or: ids, in: [], connection) {

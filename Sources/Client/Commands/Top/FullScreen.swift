@@ -3,7 +3,7 @@ import Glibc
 
 /// The terminal's alternate screen, on which lines are redrawn in place.
 struct FullScreen {
-    /// Switch to the alternate screen, hide the cursor and stop wrapping lines; and the reverse.
+    /// Escape sequences to enter and leave the alternate screen, with cursor and line wrap off.
     private static let (enterText, leaveText) = (
         "\u{1B}[?1049h\u{1B}[?25l\u{1B}[?7l", "\u{1B}[0m\u{1B}[?7h\u{1B}[?25h\u{1B}[?1049l"
     )

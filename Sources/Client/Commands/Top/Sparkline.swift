@@ -4,13 +4,13 @@ import ControlAPI
 struct Sparkline {
     private static let bars = Array("▁▂▃▄▅▆▇█")
 
-    /// The lowest bar means zero, and a blank means that the node has no sample.
+    /// The chart's bars; the lowest bar means zero, and a blank means no sample.
     let text: String
     let peak: Int
     /// The time that the line covers.
     let span: Duration
 
-    /// Draws at most `width` bars, each for the highest sample in its time.
+    /// Draws at most `width` bars, each showing the highest sample in its time interval.
     init(_ history: QueueHistoryView, _ count: (QueueSampleView) -> Int, width: Int) {
         let times = history.samples.map { Double($0.timeMilliseconds) / 1_000 }
         let (start, end) = (times.min() ?? 0, times.max() ?? 0)

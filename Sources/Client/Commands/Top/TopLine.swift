@@ -3,7 +3,7 @@ import ControlAPI
 
 /// One line of `client top`, with one style.
 struct TopLine: Equatable {
-    /// The raw values are the terminal's SGR parameters.
+    /// A line's text style; the raw values are ANSI SGR parameters.
     enum Style: String {
         case plain = "0"
         case heading = "1"

@@ -6,7 +6,7 @@ import Model
 
 /// One of the tables of `client top`.
 struct TopTable {
-    /// The raw value is the key that shows the table alone.
+    /// Identifies a table; the raw value is the key to press to show only that table.
     enum Kind: Character, CaseIterable {
         case nodes = "n"
         case gpus = "g"
@@ -16,7 +16,7 @@ struct TopTable {
 
     /// Longer names of nodes and users are cut.
     private static let nameWidthMax = 24
-    /// The widths of bars to try; if none fits, they are left out.
+    /// The widths to try for the usage bars; if none fits, the bars are omitted.
     private static let barWidths = [20, 14, 10, 7, 5]
 
     let kind: Kind

@@ -2,7 +2,7 @@ import ControlAPI
 
 /// The value of `--export`, such as `ALL,SEED=1`.
 package struct ExportList {
-    /// Whether it has `ALL`.
+    /// Whether the list contains `ALL`, which exports the whole environment.
     package let takesAll: Bool
     /// The listed variables; a name without a value keeps its current one.
     package let items: [(name: String, value: String?)]

@@ -51,7 +51,7 @@ package enum JobOptions {
         ([.srun], .refused("start one step for each program"), "multi-prog"),
     ]
 
-    /// The options that a variable can set, with `=SUFFIX` where the variable's name differs.
+    /// The options that variables can set; `time=TIMELIMIT` means `SBATCH_TIMELIMIT` sets `--time`.
     private static let variables = """
         account array=ARRAY_INX constraint cpus-per-gpu error exclusive export gpus gpus-per-node
         gpus-per-task gres input job-name mem=MEM_PER_NODE mem-per-cpu mem-per-gpu no-requeue open-mode
@@ -69,7 +69,7 @@ package enum JobOptions {
         rows.filter { $0.tools.contains(tool) }.flatMap { SlurmOption.list($0.words, $0.support) }
     }
 
-    /// What variables such as `SBATCH_PARTITION` or `SALLOC_TIMELIMIT` set.
+    /// The options that are set by variables such as `SBATCH_PARTITION` or `SALLOC_TIMELIMIT`.
     package static func fromVariables(of tool: SlurmTool, _ own: Variables) throws -> SlurmArguments
     {
         let options = of(tool)

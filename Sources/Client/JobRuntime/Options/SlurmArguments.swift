@@ -29,7 +29,8 @@ package struct SlurmOption: Sendable {
             + (value == .required ? "=VALUE" : value == .optional ? "[=VALUE]" : "")
     }
 
-    /// Reads words such as `time,t=`: a name, a letter if it has one, and `=` or `?` for its value.
+    /// Parses option definitions like `time,t=`: the long name, an optional short letter, and `=`
+    /// for a required value or `?` for an optional one.
     package static func list(_ text: String, _ support: Support = .honoured) -> [SlurmOption] {
         text.split(whereSeparator: \.isWhitespace).map { word in
             let value: Value = word.last == "=" ? .required : word.last == "?" ? .optional : .none
@@ -47,7 +48,7 @@ package struct SlurmArguments: Sendable {
     /// The positional arguments.
     package private(set) var operands: [String] = []
 
-    /// Reads the words.
+    /// Parses the command-line `words` against the known `options`.
     ///
     /// - Throws: `ClientFailure` that names an option that is unknown, refused or incomplete.
     package init(_ words: [String], _ options: [SlurmOption], endAtOperand: Bool = false) throws {
@@ -78,7 +79,7 @@ package struct SlurmArguments: Sendable {
     /// Whether an option is given.
     package func has(_ name: String) -> Bool { self[name] != nil }
 
-    /// The last of some options that exclude each other.
+    /// Whichever of these mutually exclusive options was given last, with its value.
     package func last(of names: String...) -> (name: String, value: String)? {
         settings.last { names.contains($0.option.name) }.map { ($0.option.name, $0.value) }
     }
@@ -96,7 +97,7 @@ package struct SlurmArguments: Sendable {
         }
     }
 
-    /// The given options that have this support, as in `--qos, --tmp`; `nil` if there are none.
+    /// Lists the given options of this `support` level, as in `--qos, --tmp`; `nil` if none.
     package func names(with support: SlurmOption.Support) -> String? {
         let names = Set(settings.filter { $0.option.support == support }.map(\.option.name))
         return names.isEmpty ? nil : names.sorted().map { "--\($0)" }.joined(separator: ", ")

@@ -38,12 +38,12 @@ package enum SlurmText {
         return ((Int(count) << shift) + 1_023) >> 10
     }
 
-    /// `200M` or `4G`.
+    /// Formats a memory size, such as `200M` or `4G`.
     package static func size(mebibytes: Int) -> String {
         mebibytes > 0 && mebibytes % 1_024 == 0 ? "\(mebibytes / 1_024)G" : "\(mebibytes)M"
     }
 
-    /// `1-02:03:04` or `02:03:04`; the short form is `3:04` below an hour.
+    /// Formats a duration as `1-02:03:04` or `02:03:04`; with `isShort`, as `3:04` below an hour.
     package static func duration(_ seconds: Int, isShort: Bool = false) -> String {
         let total = max(0, seconds)
         let (days, parts) = (total / 86_400, [total / 3_600 % 24, total / 60 % 60, total % 60])
@@ -125,7 +125,7 @@ package enum SlurmText {
             .joined(separator: ",")
     }
 
-    /// Each node's share of a total, as in `3,2(x2)`.
+    /// Splits `total` evenly among nodes, in Slurm's notation: `3,2(x2)` means 3, 2 and 2.
     package static func spread(_ total: Int, among nodeCount: Int) -> String {
         let (share, rest) = total.quotientAndRemainder(dividingBy: nodeCount)
         let runs: [(share: Int, count: Int)] = [(share + 1, rest), (share, nodeCount - rest)]

@@ -1,11 +1,11 @@
-/// Holds a task's output back until a line is whole, and puts the task's label before each.
+/// Buffers a task's output into whole lines, and prefixes each line with the task's label.
 struct LineBuffer: Sendable {
     private let label: [UInt8]
     private let isUnbuffered: Bool
     private var held: [UInt8] = []
     private var isInLine = false
 
-    /// A longer line is passed on in parts.
+    /// The most bytes of a line that are buffered; a longer line is passed on in parts.
     static let lineSizeBytesMax = 1 << 20
     static let newline = UInt8(ascii: "\n")
 

@@ -25,11 +25,11 @@ package struct NodeTasks: Equatable, Sendable {
     var reader: Int?
     /// The files opened on the node; a stream without a file goes through `srun`.
     var output, error, input: OutputPattern?
-    /// The width of the rank before each line; 0 for none.
+    /// The width of the rank number that prefixes each output line; 0 for no prefix.
     var labelWidth = 0
     var isUnbuffered = false
     var hasPMI = false
-    /// Whether errors go where the output does, and so can keep their order.
+    /// Whether standard error shares standard output's destination, so their order can be kept.
     var mergesErrors = false
 
     func source(of rank: Int) -> Source { rank == reader ?? rank ? source : .nothing }

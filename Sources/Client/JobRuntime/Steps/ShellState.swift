@@ -21,7 +21,7 @@ package struct ShellState: Equatable, Sendable {
         umask(mask)
     }
 
-    /// Changes to the folder, and returns the process to start.
+    /// Enters the caller's working folder, and returns the process to start.
     ///
     /// Variables that the script left unchanged get this node's values, such as its devices.
     func enter(on site: JobSite) throws -> JobProcess {

@@ -52,7 +52,7 @@ package struct Step {
         let isStandalone = command.contains { $0.contains("--standalone".utf8) }
         layout.leaveRendezvous(in: &variables, isStandalone: isStandalone, site)
         let streams = try StepStreams(options, variables)
-        // Do this after opening the streams, whose paths are relative to the old folder.
+        // Change folder only after opening the streams, whose paths are relative to the old one.
         if let folder = options.folder, chdir(folder) != 0 {
             throw ClientFailure(errno: errno, to: "enter \(folder)")
         }

@@ -3,9 +3,9 @@ import Foundation
 import Glibc
 import Model
 
-/// The job's side of an `srun` that comes from a shell outside it.
+/// Runs and signals steps inside a job's container, on behalf of an `srun` called outside the job.
 enum StepEntry {
-    /// Forwards a signal to a registered `srun`; `words` are its name and the signal.
+    /// Signals an `srun` started from outside the job; `words` are its entry name and the signal.
     static func signal(_ words: [String]) throws {
         guard words.count == 2, let number = Int32(words[1]),
             let id = pid_t(

@@ -1,7 +1,7 @@
 import Console
 import OperatingSystem
 
-/// What the options of `srun` ask of a step, beside its layout.
+/// The `srun` options of a step, except those that `StepLayout` handles.
 struct StepOptions {
     private(set) var variables: Variables
     let limits: SoftLimits
@@ -10,7 +10,7 @@ struct StepOptions {
     /// How long the other tasks may run after the first has ended.
     let wait: Duration?
     let timeLimit: Duration?
-    /// The task that `--input` names in place of a file.
+    /// The task that gets standard input, if `--input` is a task number instead of a file.
     private let reader: Int?
     private let arguments: SlurmArguments
 

@@ -9,7 +9,7 @@ import Synchronization
 final class StepStreams: Sendable {
     let input: Descriptor
     private let files: Mutex<(output: Descriptor, errors: Descriptor)>
-    /// How many bytes of input the fastest task has got.
+    /// How many bytes of input the fastest-reading task has received.
     private let takenCount = Atomic(0)
     private let progress = DispatchSemaphore(value: 0)
     /// The first bytes of the tasks' output.

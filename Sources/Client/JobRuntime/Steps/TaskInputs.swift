@@ -13,7 +13,7 @@ struct TaskInputs {
     private var hasEnded = false
     private var reportedCount = 0
 
-    /// The pipes for which there is something to write.
+    /// The tasks' input pipes that still have input to be written to them.
     var waiting: [Descriptor] { readers.filter { $0.offset < held.upperBound }.map(\.pipe) }
 
     /// Adds a task, and returns its standard input.

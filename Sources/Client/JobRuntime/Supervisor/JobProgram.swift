@@ -4,9 +4,9 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The client as `slurmstepd` and `slurm-rsh`: the parts of a job that no user calls.
+/// A job's internal helper programs: the client when it runs as `slurmstepd` or `slurm-rsh`.
 package enum JobProgram {
-    /// The first argument; stored specs and other nodes depend on these raw values.
+    /// The helper to run (the first argument); stored specs and peers rely on the raw values.
     package enum Role: String {
         /// The container's main process.
         case job
@@ -16,9 +16,9 @@ package enum JobProgram {
         case relay
         /// Signals another node's processes that belong to no step.
         case signal
-        /// The other end of `slurm-rsh`.
+        /// Runs the command that `slurm-rsh` sends from another node.
         case shell
-        /// `srun` for a shell outside the job.
+        /// Runs `srun` inside the job, on behalf of a shell outside it.
         case enter
         /// Forwards a signal to an `srun` from outside the job.
         case forward

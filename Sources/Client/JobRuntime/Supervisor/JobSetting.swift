@@ -1,19 +1,19 @@
 /// Settings for a job's supervisor, passed as variables because command lines are public.
 package enum JobSetting: String, CaseIterable {
-    /// The counts per node.
+    /// The job's number of CPUs and of GPUs per node.
     case cpus, gpus
-    /// A `JobMode`.
+    /// What the supervisor runs, as a `JobMode`.
     case mode
     /// The batch script, encoded by `JobScript.escaped`.
     case script
     case output, error, input
     /// The time limit in seconds.
     case limit
-    /// `REQUEST@SECONDS`: the `JobSignal` for `--signal`, and its delay after the start.
+    /// `--signal` as `REQUEST@SECONDS`: a `JobSignal`, and its delay after the job starts.
     case warning
     /// How many times the job may requeue itself.
     ///
-    /// If it may at all, the supervisor enforces the time limit instead of the node.
+    /// If this is above 0, the supervisor enforces the time limit instead of the node.
     case requeues
     /// The job's umask, in octal.
     case umask
@@ -23,7 +23,7 @@ package enum JobSetting: String, CaseIterable {
     case exported
     /// Set by the supervisor: when the last requeue was, in milliseconds since 1970.
     case requeued
-    /// Set by `srun` for its tasks.
+    /// The step's number, which `srun` sets for its tasks.
     case step
     /// Set by `salloc` for its shell: the job's number.
     case allocation
@@ -40,7 +40,7 @@ package enum JobSetting: String, CaseIterable {
 /// What a job's supervisor runs.
 package enum JobMode: String {
     case script
-    /// One `srun`.
+    /// The job runs a single `srun` step.
     case step
     /// A command that gets the terminal.
     case terminal

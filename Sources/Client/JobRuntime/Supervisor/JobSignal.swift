@@ -14,7 +14,7 @@ package enum JobSignal {
         case all
     }
 
-    /// Ends the job as a cancel does.
+    /// The real-time signal that asks the supervisor to cancel its job.
     package static let cancel: Int32 = 64
 
     private static let names = "HUP INT QUIT USR1 USR2 ALRM TERM CONT STOP URG"

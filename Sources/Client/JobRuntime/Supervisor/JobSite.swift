@@ -19,7 +19,7 @@ package struct JobSite: Sendable {
     /// The path of a symlink to the process ID of an `srun` called from outside the job.
     static func entry(_ name: String) -> String { "\(folder)/entry-\(name)" }
 
-    /// `nil` outside a job.
+    /// The job that this process runs in; `nil` outside a job.
     package static let current: JobSite? = {
         guard access(TaskClient.folder, F_OK) == 0,
             let file = try? Descriptor(reading: variablesFile)
@@ -62,7 +62,7 @@ package struct JobSite: Sendable {
         return site
     }
 
-    /// The member's name, such as `81234_7`; `nil` outside an array.
+    /// The array member's name, such as `81234_7`; `nil` outside an array.
     package var memberName: String? {
         let parts = ["JOB", "TASK"].compactMap { variables["SLURM_ARRAY_\($0)_ID"] }
         return parts.count == 2 ? parts.joined(separator: "_") : nil
@@ -71,7 +71,7 @@ package struct JobSite: Sendable {
     /// Whether a job ID that a user wrote means this job.
     package func isNamed(_ name: String) -> Bool { name == id || name == memberName }
 
-    /// Starts a `JobProgram` on a node, with the link as stdin, and with `answers` as stdout.
+    /// Starts a `JobProgram` on `host`; the returned link is its stdin and, if `answers`, stdout.
     func start(_ role: JobProgram.Role, on host: String, answers: Bool = true) throws -> (
         link: JobLink, process: Child
     ) {

@@ -19,7 +19,7 @@ struct OutputPattern: Equatable, Sendable {
         expanded { letters.contains($0) ? "" : nil } != expanded { _ in nil }
     }
 
-    /// The file for the script or task that has these variables.
+    /// Expands the pattern into a path, using the variables of a batch script or task.
     func path(for variables: Variables) -> String {
         let (job, step) = (variables["SLURM_JOB_ID"] ?? "", variables[.step])
         return expanded { letter in

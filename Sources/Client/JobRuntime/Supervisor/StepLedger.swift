@@ -30,7 +30,7 @@ struct StepLedger {
     private var runningCounts: [Int]
     private var stepCount = 0
 
-    /// The resource counts are per node.
+    /// Creates a ledger for a job with `cpus`, `gpus` and `mebibytes` on each node.
     init(nodeCount: Int, cpus: Int, gpus: Int, mebibytes: Int = 0) {
         freeMebibytes = Array(repeating: mebibytes, count: nodeCount)
         freeCPUs = Array(repeating: cpus, count: nodeCount)

@@ -26,7 +26,7 @@ final class Supervisor {
     private let began = ContinuousClock.now
     private let limit = Variables.own.number(.limit).map { Duration.seconds($0) }
     private let requeuesMax = Variables.own.number(.requeues) ?? 0
-    /// How much earlier than this process the node may begin to count the job's time.
+    /// How far the node's timer for the job's time limit may run ahead of the supervisor's.
     private static let startLagMax: Duration = .seconds(5)
 
     init(_ site: JobSite, arguments: [String]) throws {
@@ -40,7 +40,7 @@ final class Supervisor {
         defer { work.removeFiles() }
         repeat {
             start()
-            // The container ends with this process, and steps may still be saving their work.
+            // Wait for stopping steps to save their work: the container ends with this process.
             while code == nil || ending != nil && steps.hasRunningSteps { handleEvents() }
             if ending == .requeue {
                 steps.reset()
@@ -134,7 +134,7 @@ final class Supervisor {
         }
     }
 
-    /// Asks all processes to end, as Slurm does; a second call can only override a requeue.
+    /// Asks all processes to exit, as Slurm does; a later call matters only during a requeue.
     private func stop(_ new: Ending) {
         guard ending == nil || ending == .requeue && new != .requeue else { return }
         ending = new

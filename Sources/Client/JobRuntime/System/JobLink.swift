@@ -13,7 +13,7 @@ final class JobLink: Sendable {
         self.output = Mutex(output ?? input)
     }
 
-    /// Blocks until the message is written; errors are ignored, and left to `receive`.
+    /// Blocks until the message is written; ignores errors, since `receive` detects a broken link.
     func send(_ message: JobMessage) {
         var (frame, bytes) = (ByteWriter(), message.bytes)
         frame.fixed64(UInt64(bytes.count))

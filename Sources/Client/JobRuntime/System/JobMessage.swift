@@ -10,7 +10,8 @@ package enum JobMessage: Equatable, Sendable {
         case tasks
         /// The tasks and their descendants.
         case families
-        /// Like `families`, but nodes after the first are expected to send their own SIGTERM.
+        /// The tasks and their descendants; on all but the job's first node, the step first waits
+        /// for that node to send SIGTERM itself.
         case unsignaledFamilies
     }
 
@@ -22,7 +23,7 @@ package enum JobMessage: Equatable, Sendable {
     /// The step has to wait.
     case busy
     case granted(StepGrant)
-    /// The job ends, and the step's tasks get their signal next.
+    /// Tells a step that the job is ending, and that its tasks are about to be signaled.
     case stopping
     case requeue
     /// Ends the job of `salloc`.
@@ -41,7 +42,7 @@ package enum JobMessage: Equatable, Sendable {
     case lines(Stream, task: Int, [UInt8])
     case ended(task: Int, ProcessEnd)
 
-    /// Enough for two environments and a command line of the largest size that Linux allows.
+    /// The largest message: enough for two environments and a command line of Linux's maximum size.
     static let sizeBytesMax = 32 << 20
 
     var bytes: [UInt8] {

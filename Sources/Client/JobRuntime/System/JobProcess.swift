@@ -19,15 +19,15 @@ package struct JobProcess {
     var input = Descriptor.input
     var output = Descriptor.output
     var errors = Descriptor.errors
-    /// Inherited as descriptor number `extraNumber`.
+    /// An additional descriptor that the program inherits as number `extraNumber`.
     var extra: Descriptor?
-    /// The process group in which it starts.
+    /// The process group in which the program starts.
     package var group = Invocation.Group.own
     var limits = SoftLimits("")
 
     static let extraNumber: Int32 = 3
 
-    /// As in Slurm, a program that is not on `PATH` may be in the current folder.
+    /// Starts the program, searching `PATH` and then, as Slurm does, the current folder.
     package func start() throws(NotStarted) -> Child {
         var variables = variables
         variables["SLURM_TASK_PID"] = nil

@@ -3,7 +3,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The processes of a job's container, tracked by parent since titles and variables can change.
+/// A job container's processes, tracked by parent ID since names and environments can change.
 struct ProcessTree {
     struct Status: Equatable {
         let name: String
@@ -18,7 +18,7 @@ struct ProcessTree {
 
     init() {
         for folder in LocalPath("/proc").entries {
-            // Source: proc(5). The name is in parentheses, and may itself contain some.
+            // Parse as in proc(5): the name is in parentheses, and may itself contain parentheses.
             guard let id = pid_t(folder.dropFirst("/proc/".count)),
                 let line = try? Descriptor(reading: "\(folder)/stat").read(atMost: 512),
                 let start = line.firstIndex(of: UInt8(ascii: "(")),

@@ -27,7 +27,7 @@ package struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
         for kind in kinds { values[kind] = kind.own.soft }
     }
 
-    /// Reads a `description`.
+    /// Parses limits in the format that `description` produces.
     init(_ text: String) {
         for (name, value) in text.fields(separatedBy: ",").compactMap(\.keyAndValue) {
             if let kind = Ulimit.Kind(name: name) { values[kind] = UInt64(value) }

@@ -33,7 +33,7 @@ package struct Variables: Equatable, Sendable {
     /// A variable's value, if it is a count.
     package func number(_ name: String) -> Int? { self[name].flatMap { UInt32($0) }.map(Int.init) }
 
-    /// Gives some of the `SLURM_*` variables one value.
+    /// Sets `SLURM_<name>` to `value` for each of `names`.
     package mutating func setSlurm(_ names: String..., to value: some CustomStringConvertible) {
         for name in names { self["SLURM_\(name)"] = value.description }
     }

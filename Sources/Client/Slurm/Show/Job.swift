@@ -15,7 +15,7 @@ enum JobState: String, CaseIterable, Sendable {
     case outOfMemory = "OUT_OF_MEMORY"
     case nodeFailure = "NODE_FAIL"
 
-    /// Slurm's other states, which no job has here.
+    /// The Slurm job states that never occur in Magpie.
     private static let others = """
         SUSPENDED S PREEMPTED PR BOOT_FAIL BF DEADLINE DL COMPLETING CG CONFIGURING CF RESIZING RS \
         REQUEUED RQ REQUEUE_HOLD RH REVOKED RV SPECIAL_EXIT SE STOPPED ST SIGNALING SI STAGE_OUT SO \
@@ -71,7 +71,7 @@ enum JobState: String, CaseIterable, Sendable {
         }
     }
 
-    /// Reads names and codes, in either case; `nil` for an empty list.
+    /// Parses state names or short codes, ignoring case; `nil` for an empty list.
     static func set(_ words: [String]) throws -> Set<JobState>? {
         guard !words.isEmpty else { return nil }
         let states = try words.flatMap { word -> [JobState] in
@@ -99,7 +99,7 @@ struct Job: Sendable {
     let task: TaskView
     let part: Part
     let state: JobState
-    /// The task or member as it ran or waits; `nil` for members that have not started.
+    /// The task or array member whose execution the line shows; `nil` for members not yet started.
     let run: TaskView?
 
     /// Maps each kind of wait to its reason in `squeue`.
@@ -112,7 +112,7 @@ struct Job: Sendable {
     ]
 
     var number: Int { JobNumber.of(task.id) }
-    /// Such as `81234_[2-9%2]`.
+    /// The job ID as displayed, such as `81234_[2-9%2]`.
     var id: String {
         guard let indices else { return "\(number)" }
         return "\(number)_" + (UInt32(indices) == nil ? "[\(indices)]" : indices)
@@ -143,7 +143,7 @@ struct Job: Sendable {
         task[.cpus].flatMap { UInt16($0) }.map(Int.init) ?? Int((task.spec?.cpus ?? 1).rounded(.up))
     }
     var memory: String? { task[.memory].flatMap { Int($0) }.map(SlurmText.size) }
-    /// As in `cpu=2,mem=4G,node=1`.
+    /// The job's resources in Slurm's notation, such as `cpu=2,mem=4G,node=1`.
     var resources: String {
         func total(_ label: JobLabel) -> Int? {
             task[label].flatMap { UInt32($0) }.map { Int($0) * nodeCount }
@@ -157,18 +157,18 @@ struct Job: Sendable {
     /// The node that runs the script.
     var node: String? { state == .pending ? nil : run?.node }
     var nodes: [String] { node.map { run?.ranks?.compactMap(\.node) ?? [$0] } ?? [] }
-    /// As in `node[1-3]`.
+    /// The job's nodes as a Slurm host list, such as `node[1-3]`.
     var nodeList: String? { nodes.count > 1 ? SlurmText.hostList(nodes) : node }
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
-    /// This process's environment, if it runs inside this job; only that shows requeues.
+    /// This process's environment if it runs inside this job; requeues are recorded nowhere else.
     private var own: Variables? { JobSite.current?.isNamed(id) == true ? .own : nil }
     var restartCount: Int { own?.number("SLURM_RESTART_COUNT") ?? max(0, (run?.attempt ?? 0) - 1) }
     var started: WallTime? {
         if let time = own?[.requeued].flatMap({ Int64($0) }) { return WallTime(milliseconds: time) }
         return state == .pending ? nil : WallTime(api: run?.started)
     }
-    /// For a pending job, the latest start that time limits allow, or else its `--begin`.
+    /// A pending job's latest start according to the scheduler, or else its `--begin` time.
     var expectedStart: WallTime? {
         guard state == .pending else { return nil }
         return WallTime(api: task.waiting?.latestStart ?? task.spec?.notBefore)

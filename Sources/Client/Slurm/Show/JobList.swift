@@ -5,7 +5,7 @@ import Glibc
 import JobRuntime
 import Model
 
-/// The jobs that a command selects; an empty list matches any.
+/// The criteria by which a command selects jobs; a criterion with an empty list matches every job.
 struct JobFilter {
     var ids: [JobID] = []
     var states = Set(JobState.allCases)
@@ -74,7 +74,7 @@ struct JobList: Sendable {
     func tasks(_ filter: JobFilter) async throws -> [TaskView] {
         var found: [TaskView] = []
         if filter.ids.isEmpty {
-            // Filter only by open states, since a running array may have ended members.
+            // Filter by state only for unfinished jobs: a running array may have ended members.
             let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
             try await connection.forEachTask(
                 in: isOpenOnly ? RunState.open : [],

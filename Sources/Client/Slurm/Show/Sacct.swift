@@ -14,13 +14,13 @@ struct Sacct: SlurmProgram {
         var usage: UsageView? { job.run?.usage }
         var step: String { isScript ? ".batch" : "" }
 
-        /// `text` on the job's own line; empty on its script's.
+        /// Returns `text` for a job's row, and an empty string for its batch script's row.
         func own(_ text: String?) -> String { isScript ? "" : text ?? "" }
     }
 
     private struct Field: Sendable {
         let name: String
-        /// Negative for a column that is aligned on the left.
+        /// The column's width; negative if the column is left-aligned.
         var width: Int
         let value: @Sendable (Row) -> String
 

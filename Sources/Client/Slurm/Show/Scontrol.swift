@@ -110,7 +110,7 @@ struct Scontrol: SlurmProgram {
         return LocalPath(LocalPath(path).below(sent), in: task.jobFolder ?? sent).path
     }
 
-    /// The file that a pattern names, as far as that is known outside the job.
+    /// Expands a pattern such as `slurm-%j.out`, as far as its values are known outside the job.
     private static func file(_ pattern: String, of job: Job) -> String {
         let values = [
             "%A": "\(job.number)",

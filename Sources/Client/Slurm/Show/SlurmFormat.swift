@@ -27,7 +27,7 @@ struct SlurmField<Row>: Sendable {
 struct SlurmFormat<Row> {
     private struct Column {
         let field: SlurmField<Row>
-        /// 0 for as wide as the value.
+        /// The column's width; 0 means as wide as the value.
         let width: Int
         let isRightAligned: Bool
         var suffix: String

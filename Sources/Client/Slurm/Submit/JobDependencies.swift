@@ -43,7 +43,7 @@ struct JobDependencies {
         }
     }
 
-    /// Finds the parents.
+    /// Looks up the jobs to wait for, and returns them as API dependencies.
     func find(
         name: String, submitter: String?, isArray: Bool, in folder: JobFolder,
         _ connection: Connection
@@ -73,14 +73,14 @@ struct JobDependencies {
         return Self.ordered(found)
     }
 
-    /// Sorts by condition, with uploads last, as `client run` does.
+    /// Sorts by condition, as `client run` does; dependencies that pass on files come last.
     private static func ordered(_ all: [DependencyView]) -> [DependencyView] {
         Condition.allCases.flatMap { kind in
             all.filter { $0.upload == nil && $0.condition ?? "success" == kind.rawValue }
         } + all.filter { $0.upload != nil }
     }
 
-    /// The dependencies on one parent; outside a shared folder, they include the parent's files.
+    /// The dependencies on one parent job; outside a shared folder, they also pass on its files.
     private static func awaiting(_ parent: TaskView, by option: Condition, in folder: JobFolder)
         throws
         -> [DependencyView]
@@ -96,7 +96,7 @@ struct JobDependencies {
             throw ClientFailure(
                 "--dependency aftercorr is not supported outside a shared folder: the members "
                     + "would lack the files of job \(number); use afterok")
-        // Only wait for a parent from another folder: its files must not replace ours.
+        // If the parent ran in another folder, wait without its files, which would replace ours.
         case _ where parent.jobFolder != folder.path: return [wait]
         case _
         where parent.array == nil && option != .after

@@ -13,7 +13,7 @@ struct JobEnvironment {
 
     /// The login variables, which a job gets even with `--export=NONE`.
     private static let login = ["HOME", "USER", "LOGNAME", "SHELL"]
-    /// As in Slurm, a job that a member of an array submits can read that member's index.
+    /// Variables inherited from a submitting job: as in Slurm, its array index.
     private static let inherited = ["SLURM_ARRAY_TASK_ID"]
 
     /// Selects from the `own` variables; those that `--export` names are always included.

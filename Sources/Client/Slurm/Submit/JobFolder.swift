@@ -32,7 +32,7 @@ struct JobFolder {
         (path, shared) = (place ?? real, place == nil ? [] : folders)
     }
 
-    /// A path of this machine as the job sees it; `nil` if the job does not have it.
+    /// Maps a local path to its path inside the job; `nil` if the job cannot reach it.
     func place(of file: String) -> String? {
         guard !["/dev/null", "none"].contains(file) else { return file }
         let whole = LocalPath(file, in: path)
@@ -53,7 +53,7 @@ struct JobFolder {
 }
 
 extension TaskView {
-    /// The job's folder as this process sees it: `/work` if it runs in the job's own copy.
+    /// The job's working folder; `/work` when called inside a job whose folder was uploaded.
     var jobFolder: String? {
         let isOwn = id == JobSite.current?.variables.listedTask
         return isOwn && spec?.files != nil ? TaskFiles.directory : self[.folder]

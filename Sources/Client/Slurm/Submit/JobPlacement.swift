@@ -11,7 +11,8 @@ struct JobPlacement {
 
     /// Applies `--partition`, `--constraint`, `--nodelist` and `--exclude` to the cluster's nodes.
     ///
-    /// Of several partitions it takes the first that has nodes, since a task cannot name alternatives.
+    /// If several partitions are given, the first with nodes is used, since a task's constraints
+    /// cannot express alternatives.
     init(_ arguments: SlurmArguments, gpuType: String?, among all: [NodeView]) throws {
         let wanted = arguments["partition"] ?? Partition.defaultName
         let named = wanted.fields(separatedBy: ",").map { Partition($0, among: all) }

@@ -37,13 +37,13 @@ struct JobPlan {
     let nodeCount: Int
     /// The CPUs per node.
     let cpus: Int
-    /// The client must be in the job's folder when it submits this.
+    /// The request to submit; the client's current folder must then be the job's folder.
     private(set) var request = RunRequest(command: [])
     private var variables: [String: String]
 
     /// The maximum array size; `squeue` and `sacct` send a request for each started member.
     static let membersMax = 100_001
-    /// How often a job may requeue itself.
+    /// The most times that a job may requeue itself.
     private static let requeuesMax = 1_000
     /// The options that `srun` passes to its new job's step; the rest go in variables.
     private static let stepOptions = [
@@ -183,7 +183,7 @@ struct JobPlan {
         }
         let warning = try arguments["signal"].map(Self.warning)
         let minutes = try SlurmText.minutes(arguments["time"] ?? "0")
-        // A requeue resets the time limit, so such a job's supervisor enforces it.
+        // If the job may requeue, its supervisor enforces the time limit, which a requeue resets.
         let choice = arguments.last(of: "requeue", "no-requeue")
         var mayRequeue = false
         if case .script(let script, _, _) = work {

@@ -5,10 +5,10 @@ import JobRuntime
 /// The CPUs, memory and devices that a job's options add up to, on each of its nodes.
 struct JobResources {
     let nodeCount: Int
-    /// The total on all nodes.
+    /// The total number of Slurm tasks on all nodes.
     let tasks: Int
     private(set) var cpus: Int
-    /// The memory in MiB; `nil` shares the unreserved memory, and 0 asks `fitted` for all.
+    /// MiB per node; `nil` uses unreserved memory, and 0 means all of a node's (see `fitted`).
     private(set) var memory: Int?
     let gpus: Int
     /// The model of GPU that is asked for.
@@ -52,7 +52,7 @@ struct JobResources {
         try readMemory(arguments)
     }
 
-    /// Checks that enough nodes fit, and sizes whole-node requests by the largest nodes.
+    /// Checks that enough nodes can hold the job; whole-node requests get the largest nodes' size.
     func fitted(to nodes: [NodeView]) throws -> JobResources {
         let fitting = nodes.filter { node in
             node.wholeCPUs >= cpus && node.mebibytes >= memory ?? 0

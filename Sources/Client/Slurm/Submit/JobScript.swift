@@ -3,15 +3,15 @@ import JobRuntime
 import OperatingSystem
 import Secrets
 
-/// A batch script with Unix line ends, however it was saved, and its `#SBATCH` lines.
+/// A batch script, converted to Unix line endings, and its `#SBATCH` lines.
 package struct JobScript {
     private let lines: [[UInt8]]
-    /// Whether its line ends or its encoding differ from the file's.
+    /// Whether the script's line endings or encoding were converted when the file was read.
     let isConverted: Bool
 
     /// The maximum escaped size: the script is sent in a variable, which Linux limits to 128 KiB.
     static let sizeBytesMax = 120 << 10
-    /// The largest file, which may be UTF-32.
+    /// The largest script file that is read; four times the script limit, to allow for UTF-32.
     private static let fileSizeBytesMax = 4 * sizeBytesMax
     private static let mark = "#SBATCH"
 
@@ -69,7 +69,7 @@ package struct JobScript {
         }.joined()
     }
 
-    /// The options in its `#SBATCH` lines; as in Slurm, they end at the first command.
+    /// The options in the script's `#SBATCH` lines, up to its first command, as in Slurm.
     func directives(_ options: [SlurmOption]) throws -> SlurmArguments {
         var all = try SlurmArguments([], options)
         for (position, line) in header.enumerated() where line.hasPrefix(Self.mark) {

@@ -89,7 +89,7 @@ struct JobSubmission {
         guard let folders = access.sharedDirs else {
             throw ClientFailure(connection.upgradeAdvice(for: "run Slurm jobs"))
         }
-        // Use shared folders only on a node: elsewhere the path may be another folder.
+        // Use shared folders only if this machine is a node; elsewhere they may not be mounted.
         let shared = connection.isOnThisMachine ? folders : []
         let mask = umask(0)
         umask(mask)

@@ -8,11 +8,12 @@ import Model
 import OperatingSystem
 import Submission
 
-/// Runs `srun` in a job for a shell outside it, as an exec session: after `salloc`, or with `--jobid`.
+/// Runs an `srun` from outside a job (after `salloc`, or with `--jobid`) inside that job, through
+/// an exec session.
 enum OutsideStep {
     private static let retryInterval: Duration = .seconds(1)
 
-    /// Runs the step with this shell's variables, and in a shared folder also with its directory.
+    /// Runs the step with this shell's variables, and in its directory if that is a shared folder.
     static func run(_ arguments: SlurmArguments, inJob name: String) async throws {
         let (connection, id) = (try Connection(nil), try JobID(name))
         guard let task = try await id.task(connection), !task.isTerminal else {
@@ -77,7 +78,7 @@ enum OutsideStep {
         }
     }
 
-    /// Passes on the signals for a step's tasks, to the `srun` that has this name.
+    /// Forwards this process's signals to the `srun` that is registered in the job as `name`.
     private static func forwardSignals(to name: String, in task: String, _ connection: Connection)
         throws
     {

@@ -34,7 +34,7 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
-        // Outside a job, submit one. The umask variable marks exec sessions inside a job.
+        // Outside a job, submit a new job. In a job's exec session, the umask variable is set.
         let marks = ["SLURM_JOB_ID", "SLURM_JOBID", JobSetting.umask.name]
         guard arguments.has("jobid") || marks.contains(where: { Variables.own[$0] != nil }) else {
             return try await runAsJob()

@@ -4,12 +4,12 @@ import ControlAPI
 /// The text of an array's progress bar: `[=====>    ] 303/1000, 3 failed, 12 running, 0:41 left`.
 struct ArrayProgress {
     private var view: ArrayProgressView?
-    /// When a member was first seen to run.
+    /// When an array member was first seen running.
     private var start: ContinuousClock.Instant?
     /// The estimated end, from the average rate up to the last finished member.
     private var expectedEnd: ContinuousClock.Instant?
 
-    /// Fixed width for the figures besides the two counts, so that the bar does not resize.
+    /// Columns reserved for the figures after `done/total`, so that the bar does not resize.
     private static let figuresColumns = 42
 
     mutating func update(_ new: ArrayProgressView, at now: ContinuousClock.Instant) {

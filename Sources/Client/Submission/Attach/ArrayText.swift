@@ -15,7 +15,7 @@ package enum ArrayText {
             separator: ", ")
     }
 
-    /// What a table shows before an array's command; empty for a task.
+    /// The member counts that a table shows before an array's command; empty for other tasks.
     package static func prefix(of task: TaskView) -> String {
         task.array.map { "[\(counts($0))] " } ?? ""
     }

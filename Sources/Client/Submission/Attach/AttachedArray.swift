@@ -19,7 +19,7 @@ final class AttachedArray {
     private var feed: ChunkFeed
     /// The size of the files that stay on the nodes.
     private var keptSizeBytes: UInt64 = 0
-    /// How many chunks could not store files that were to stay on the nodes.
+    /// How many chunks failed to store their outputs, in a run that does not download them.
     private var unstoredCount = 0
     private var failureCount = 0
     private var notices = FileNotices()

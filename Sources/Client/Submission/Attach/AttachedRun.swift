@@ -15,7 +15,7 @@ struct AttachedRun {
     /// Whether each line begins with its rank.
     var isTagged = false
 
-    /// Logs up to this size are on other nodes by the time that the task ends.
+    /// Logs up to this size have been replicated to other nodes by the time the task ends.
     private static let copiedLogSizeBytes: UInt64 = 32 << 10
 
     /// Follows the task to its end.
@@ -116,7 +116,7 @@ struct AttachedRun {
         return isHungUp ? Self.hangUp(of: task.id) : error
     }
 
-    /// How the client ends when its terminal was closed.
+    /// The error with which the client exits when its terminal was closed.
     static func hangUp(of task: String) -> ClientFailure {
         ClientFailure(
             "the terminal was closed, so the task is being stopped; see: client status \(task)",

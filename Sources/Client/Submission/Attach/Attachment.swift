@@ -46,7 +46,7 @@ package struct Attachment {
         }
     }
 
-    /// How an attached run ends when the task's output cannot be written.
+    /// The error with which an attached run exits when the task's output cannot be written.
     static func failure(of write: WriteFailure, task: String) -> ClientFailure {
         guard !Output.isHungUp(write.descriptor) else {
             return ClientFailure(

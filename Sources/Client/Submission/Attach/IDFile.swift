@@ -4,7 +4,7 @@ import OperatingSystem
 
 /// The file of `--id-file`, from which a program learns the ID of an attached task.
 ///
-/// It is opened before the submission, so that a wrong path leaves no task.
+/// It is opened before the submission, so that no task is submitted if the path is wrong.
 struct IDFile {
     private let path: String
     private let descriptor: Int32

@@ -19,7 +19,7 @@ package enum NetworkHint {
         "network is unreachable", "network unreachable", "enetunreach", "couldn't connect to",
         "could not connect to server",
     ]
-    /// A line with one of these is about a server in the task itself.
+    /// Loopback names; an error line that contains one is about a server in the task itself.
     private static let localNames = ["localhost", "//127.0.0.1", "to 127.0.0.1", "at \"127.0.0.1"]
 
     /// Whether output shows a failed name lookup, or a failed connection to another machine.

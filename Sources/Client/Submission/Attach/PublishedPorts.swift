@@ -17,7 +17,7 @@ struct PublishedPorts {
                     + "\(isArray ? "ID_INDEX" : "ID") \(Shell.quoted(first))")
         }
         forwarder = PortForwarder(through: node)
-        // Slurm's -p names a partition.
+        // A bare name is probably meant as a partition, which is what -p selects in Slurm.
         if let word = texts.first(where: { $0.first?.isLetter == true && !$0.contains(":") }) {
             throw ClientFailure(
                 run: "--publish: \(word) is not a port; for a partition, use --constraint KEY=VALUE"

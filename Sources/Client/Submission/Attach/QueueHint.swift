@@ -6,9 +6,9 @@ package import ControlAPI
 struct QueueHint {
     /// The polling interval; shorter waits are not reported.
     private static let interval: Duration = .seconds(5)
-    /// Waits that every task passes through; reported only if seen in two polls in a row.
+    /// Wait reasons that every task has briefly; reported only if seen in two polls in a row.
     private static let passingKinds = ["turn", "fetch"]
-    /// Waits that are normal for the other members of an array that runs.
+    /// Wait reasons that are normal for an array's queued members while other members run.
     private static let busyKinds = [
         "turn", "fetch", "no_room", "kept_room", "array_limit", "user_limit",
     ]
@@ -60,7 +60,7 @@ struct QueueHint {
 }
 
 extension TaskView {
-    /// Why the task waits; a node of an earlier version says less.
+    /// Why the task waits, with a less detailed fallback for older nodes.
     package var shownWait: WaitView? {
         if let waiting { return waiting }
         if let waitsFor { return WaitView(kind: "", reason: waitsFor) }

@@ -3,7 +3,7 @@ import Console
 package import ControlAPI
 import Model
 
-/// The options with which a retry gets past the limit that ended a task, or members of an array.
+/// Suggests `client retry` options that raise the limit which ended a task or array members.
 package struct RetryAdvice {
     private var memoryBytes: UInt64?
     private var timeoutSeconds: Double?
@@ -11,7 +11,7 @@ package struct RetryAdvice {
     /// How many of an array's failed members are looked at.
     private static let membersMax = 20
 
-    /// Advises nothing.
+    /// Creates advice that suggests no options.
     package init() {}
 
     /// Finds out why a task failed; advises nothing if that cannot be learned.
@@ -26,7 +26,7 @@ package struct RetryAdvice {
         }
     }
 
-    /// The options, as words.
+    /// The suggested options, as command-line arguments.
     package var options: [String] {
         (memoryBytes.map { ["--memory", Quantities.text(bytes: $0)] } ?? [])
             + (timeoutSeconds.map { ["--timeout", Self.text(seconds: $0)] } ?? [])
@@ -37,7 +37,7 @@ package struct RetryAdvice {
         (["client retry"] + options + [task.id]).joined(separator: " ")
     }
 
-    /// The hint for a task that is no array; `nil` unless a limit has ended it.
+    /// The retry hint for a task that is not an array; `nil` unless it ended by hitting a limit.
     package func line(for task: TaskView) -> String? {
         let more = [memoryBytes.map { _ in "memory" }, timeoutSeconds.map { _ in "time" }]
             .compactMap { $0 }
@@ -53,7 +53,7 @@ package struct RetryAdvice {
         if spec.unnamedLimits?.contains("memory") != true, !task.has(.nodeOutOfMemory) {
             memoryBytes = spec.memory.map { 2 * min($0, .max / 2) }
         } else if let peak = task.usage?.memoryPeak, peak > spec.memory ?? 0 {
-            // Without a limit it needs a reservation: the next power of two above what it had reached.
+            // The task hit no limit, so reserve its peak + 25%, rounded up to a power of two.
             memoryBytes = max(
                 memoryBytes ?? 0, 1 << (UInt64.bitWidth - (peak + peak / 4).leadingZeroBitCount))
         }

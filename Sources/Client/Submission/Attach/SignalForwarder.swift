@@ -68,7 +68,7 @@ final class SignalForwarder: @unchecked Sendable {
         /// For this long after a failed forward, Ctrl-C exits instead of trying the node again.
         static let cutOffTime: Duration = .seconds(10)
 
-        /// Whether the task is canceled: its program has been told to end.
+        /// Whether the task has been canceled, so its program was already told to exit.
         var isCanceled = false
         /// The message to exit with, if the cluster refused to cancel the task.
         var refusal: String?

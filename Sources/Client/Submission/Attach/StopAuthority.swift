@@ -2,11 +2,11 @@ import ControlAPI
 
 /// Who can stop a signaled or canceled task, according to the connected node.
 enum StopAuthority {
-    /// The task's node, which waits out the grace period, however long it is.
+    /// The task's node stops it, after the full grace period if necessary.
     case node
-    /// The lock, which closes queued tasks at once, and a lost node's tasks later.
+    /// The lock closes the task: at once if it is queued, and later if its node is lost.
     case lock
-    /// Nobody, until a majority of the lock's voters is in reach again.
+    /// Nothing can stop the task until a majority of the lock's voters is reachable again.
     case nobody
 
     init(of task: TaskView, among nodes: [NodeView]) {
@@ -31,7 +31,7 @@ enum StopAuthority {
 struct StopDeadline {
     /// How long to wait without a quorum; short, since the client may soon be killed.
     static let majorityWait: Duration = .seconds(5)
-    /// How long the lock may take: more than the longest lease of a lost node.
+    /// How long to wait for the lock to close the task: longer than a lost node's longest lease.
     static let lockWait: Duration = .seconds(180)
 
     private var lastNode: ContinuousClock.Instant

@@ -10,7 +10,7 @@ package enum TaskEnd {
     /// Describes how an unsuccessful task ended; `nil` if there is nothing to explain.
     static func words(on task: TaskView) -> String? {
         if task.outOfMemory {
-            // The node gives details when it was the shared memory that ran out.
+            // If the node, not just the task, ran out of memory, `reason` has the details.
             if task.has(.nodeOutOfMemory) { return "ran \(task.reason)" }
             return "ran out of memory; request more with --memory"
         }
@@ -21,7 +21,7 @@ package enum TaskEnd {
         return "\(end): \(cause)"
     }
 
-    /// A finished task's exit code; also prints its details, with `name` if there are several.
+    /// Prints how a task ended, and returns its exit code; `name` identifies it among several.
     static func code(of task: TaskView, name: String? = nil, advice: RetryAdvice = RetryAdvice())
         -> Int32
     {
@@ -64,9 +64,9 @@ package enum TaskEnd {
         return code == 0 ? 125 : code
     }
 
-    /// The exit code that `client run` would return for a finished task; also prints the details.
+    /// Prints how a task ended, and returns the exit code that `client run` would.
     ///
-    /// `name` is the task's ID, if there are several.
+    /// `name` is the task's ID for messages, if several tasks are awaited.
     package static func code(ofAwaited task: TaskView, name: String?, advice: RetryAdvice) -> Int32
     {
         FileNotices.show(task, of: name)

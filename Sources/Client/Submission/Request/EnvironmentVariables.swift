@@ -91,7 +91,7 @@ extension ExecRequest {
             request.terminal = Terminal.sizeHere ?? TerminalView(rows: 24, columns: 80)
         }
         do {
-            // Of several settings of a name, the last one counts.
+            // If a variable is set several times, the last value wins.
             let words = (hasTerminal ? ["TERM"] : []) + (environment ?? [])
             request.environment = try EnvironmentVariables.taken(from: words).nonEmpty
             _ = try request.program()

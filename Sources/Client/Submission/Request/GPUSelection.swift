@@ -5,11 +5,11 @@ import Model
 
 /// Finds a `CUDA_VISIBLE_DEVICES` that hides a task's GPUs, which are numbered from 0 on any node.
 ///
-/// It detects only literal values: in `--env`, in the command, and in the scripts that they name.
+/// It detects only literal values: in `--env`, in the command, and in scripts that these refer to.
 struct GPUSelection {
     /// How many GPUs the task has on each node.
     let count: Int
-    /// Whether the variable is preset, as in Slurm jobs, so that scripts' defaults don't apply.
+    /// Whether `CUDA_VISIBLE_DEVICES` is preset, as in Slurm jobs, overriding scripts' defaults.
     var isSet = false
     /// The base folder for relative script paths.
     var folder = "."
@@ -20,7 +20,7 @@ struct GPUSelection {
     private static let wordCountMax = 2_000
     private static let scriptCountMax = 16
     private static let scriptSizeBytesMax = 256 << 10
-    /// How many members of a grid are tried.
+    /// The most `--grid` combinations that are checked.
     private static let memberCountMax = 1_000
 
     /// A warning about the first value that hides GPUs; `script` is a batch script's text.
@@ -53,7 +53,7 @@ struct GPUSelection {
         }
     }
 
-    /// Checks the scripts named in `texts`, and recursively those that shell scripts name.
+    /// Checks the scripts mentioned in `texts` and, recursively, those that shell scripts mention.
     private func notice(inScriptsOf texts: [String]) -> String? {
         var (words, tried, readCount) = (texts.flatMap(Self.words)[...], Set<String>(), 0)
         while let word = words.popFirst(), tried.count < Self.wordCountMax,
@@ -105,7 +105,7 @@ struct GPUSelection {
         return nil
     }
 
-    /// The numbers that a line assigns to the variable.
+    /// The device numbers that a line assigns to `CUDA_VISIBLE_DEVICES`.
     private func value(in line: String, isPython: Bool) -> String? {
         guard let place = line.firstRange(of: Self.name) else { return nil }
         let (before, after) = (line[..<place.lowerBound], line[place.upperBound...])
@@ -127,7 +127,7 @@ struct GPUSelection {
         return numbers(atStartOf: rest)
     }
 
-    /// The list of numbers with which a text begins, if that is a whole value.
+    /// The device list at the start of `text`; `nil` unless it is the entire assigned value.
     private func numbers(atStartOf text: Substring) -> String? {
         var rest = text
         var end = rest.first.flatMap { "\"'".contains($0) ? $0 : nil }

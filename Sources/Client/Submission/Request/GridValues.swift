@@ -30,7 +30,7 @@ package struct GridValues {
                 "=,:([{ ".utf8.contains(text[index - 1]),
                 let end = next(byte, after: index)
             {
-                // Only a quote after a separator starts a string, unlike in it's or 5".
+                // A quote starts a string only after a separator, so not in `it's` or `5"`.
                 groups.insert(contentsOf: index..<end)
                 index = end
             }

@@ -7,7 +7,7 @@ enum JupyterServer {
 
     private static let servers = ["lab", "notebook", "server"]
 
-    /// Whether a task starts a Jupyter server as root, without the flag.
+    /// Whether a task starts a Jupyter server as root without `--allow-root`.
     static func needsFlag(_ spec: SpecView) -> Bool {
         // Skip tasks with an image, whose user may not be root.
         guard spec.image == nil, spec.container.user == nil,

@@ -29,9 +29,9 @@ enum Parents {
         return resolved
     }
 
-    /// Lets `--upload-from` follow the parent's `--after-*` condition, if it has checkpoints.
+    /// Applies a parent's `--after-*` condition to its `--upload-from`, if it has checkpoints.
     ///
-    /// A Slurm job needs no checkpoint: it takes whatever a failed parent has left.
+    /// A Slurm job's parent needs no checkpoint: the job gets whatever files a failed parent left.
     private static func takingCheckpoints(
         _ dependencies: [DependencyView], isJob: Bool, _ connection: Connection
     )

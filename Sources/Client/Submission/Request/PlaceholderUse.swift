@@ -29,7 +29,9 @@ struct PlaceholderUse {
     /// Whether the command, or a local file that it names, mentions `MAGPIE_ARRAY_INDEX`.
     var readsIndex: Bool { mentions(Self.indexVariable) }
 
-    /// Whether a project's array replaces `{}` inside words; not in inline scripts or JSON.
+    /// Whether an array in a project should replace `{}` within arguments, as in `out-{}.txt`.
+    ///
+    /// It should not if such an argument is an inline script or JSON.
     var isInWords: Bool {
         let places = command.indices.filter {
             command[$0] != ArrayEntries.placeholder
@@ -47,7 +49,7 @@ struct PlaceholderUse {
             }
     }
 
-    /// Whether the command, or a local file that it names, has a variable's name.
+    /// Whether `name` occurs in the command, or near the start of a local file in the command.
     func mentions(_ name: String) -> Bool {
         command.contains { $0.contains(name) }
             || command.filter { LocalPath($0).type == S_IFREG }.prefix(Self.fileCountMax).contains {
@@ -88,7 +90,7 @@ struct PlaceholderUse {
             + "\"$\(variable)\" to build other words"
     }
 
-    /// The first argument of which `{}` is only a part; an inline script follows `-c` or `-e`.
+    /// The first argument with `{}` amid other text; `skipsScripts` ignores `-c` and `-e` values.
     func longerWord(skipsScripts: Bool, skipsPlain: Bool = false) -> String? {
         zip([""] + command, command).first { before, word in
             word != ArrayEntries.placeholder && word.contains(ArrayEntries.placeholder)

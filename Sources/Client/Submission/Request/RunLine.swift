@@ -11,7 +11,7 @@ package struct RunLine {
     package var words: [String] {
         invocation + (command.first?.hasPrefix("-") == true ? ["--"] : []) + command
     }
-    /// The variables that the task had, and that the line would not find in this shell.
+    /// The task's variables that a resubmission would take from this shell, but are unset here.
     package let missingVariables: [String]
     private let invocation, command: [String]
     /// The folder to run the line in; `nil` for the current folder.
@@ -102,7 +102,7 @@ package struct RunLine {
         return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
     }
 
-    /// The `--with` options for the folders on `PATH`; the other folders follow from those.
+    /// The `--with` options for the installed folders on `PATH`, which imply the other folders.
     private static func arguments(for software: SoftwareView) -> [String] {
         let links = software.links ?? []
         let named = (software.searchPath ?? []).compactMap { directory in
@@ -151,7 +151,8 @@ package struct RunLine {
     /// Removes the values that a node shows although the user did not set them.
     private static func withoutImpliedValues(_ spec: SpecView) -> SpecView {
         var spec = spec
-        // Older nodes lack `unnamedLimits`: if all three have defaults, assume none was set.
+        // Older nodes lack `unnamedLimits`: if CPUs, memory and PIDs are all default, assume the
+        // user set none.
         let areDefaults =
             (spec.cpus, spec.memory, spec.pids) == (defaults.cpus, defaults.memory, defaults.pids)
         let unnamed = spec.unnamedLimits ?? (areDefaults ? ["cpus", "memory", "pids"] : [])

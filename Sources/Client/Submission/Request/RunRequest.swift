@@ -21,7 +21,7 @@ package struct RunRequest {
     package var pull: PullPolicy?
     /// How many nodes must store the task.
     package var ack: String?
-    /// The task ID that a Slurm command chose; a job has its own rules for variables and `{}`.
+    /// The task ID, if a Slurm command chose it; Slurm's rules for variables and `{}` then apply.
     package var jobID: String?
     /// A notice to print once the request has been validated.
     package var advice: String?
@@ -133,7 +133,7 @@ package struct RunRequest {
         return (id, submission)
     }
 
-    /// Prints what the run would take from this machine; asks no node.
+    /// Prints what the run would upload from this machine, without contacting a node.
     package func describe() async throws {
         let checked = try checkedSpec()
         let plan = try await RunPlan(checked, files)

@@ -4,7 +4,7 @@ import Model
 
 /// The value of `--at`, as the user writes it and as the client confirms it.
 package enum StartTime {
-    /// A time that passed more recently is not worth a warning.
+    /// How far in the past `--at` must be to cause a warning.
     private static let pastMin: Duration = .seconds(60)
 
     /// Converts what the user wrote to the form that the API takes.

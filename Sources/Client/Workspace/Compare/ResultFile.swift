@@ -3,11 +3,11 @@ import ControlAPI
 import Foundation
 import Secrets
 
-/// The numbers in a file of results: JSON, JSON lines, a table, or lines such as `loss: 0.3`.
+/// The numbers in a result file: JSON, JSON lines, a table, or lines such as `loss: 0.3`.
 ///
-/// Of several records, the last one counts.
+/// If the file has several records, only the last is used.
 package struct ResultFile: Equatable, Sendable {
-    /// A named number; `text` is as the file has it if that is no plain number, such as `93%`.
+    /// A named value: a plain number, or text such as `93%` that is kept verbatim.
     package struct Field: Equatable, Sendable {
         /// The key or the column's heading; nested keys are joined by dots.
         package let name: String
@@ -23,9 +23,11 @@ package struct ResultFile: Equatable, Sendable {
     /// The most fields of one file.
     static let fieldCountMax = 1_000
 
-    /// Reads a file; `name` names a lone number, and `isGrowing` says that its last line may be half-written.
+    /// Parses a result file; `name` is the field name to use for a number that has none.
     ///
-    /// - Throws: `InvalidInput`, whose text follows the file's name.
+    /// `isGrowing` means that the last line may be half-written.
+    ///
+    /// - Throws: `InvalidInput` with text to print after the file's name, such as "is empty".
     init(_ bytes: [UInt8], name: String, isGrowing: Bool = false) throws(InvalidInput) {
         var reader = TextLineReader()
         guard let whole = try? reader.lines(in: bytes, isLast: false),
@@ -50,9 +52,9 @@ package struct ResultFile: Equatable, Sendable {
         }
     }
 
-    /// A cell's number as programs write it; text without letters, such as `93%`, stays as it is.
+    /// Normalizes a cell's number, as in `0,5` to `0.5`; text without letters, like `93%`, is kept.
     ///
-    /// Only where semicolons separate the cells is `1,234` surely a decimal fraction.
+    /// The ambiguous `1,234` is a fraction only with `hasDecimalComma` (semicolon-separated cells).
     static func number(in cell: String, hasDecimalComma: Bool = false) -> String? {
         let text = cell.trimmingCharacters(in: .whitespaces).replacing("\u{2212}", with: "-")
         if value(of: text) != nil { return text }
@@ -64,7 +66,7 @@ package struct ResultFile: Equatable, Sendable {
         return text.contains(where: \.isNumber) && !text.contains(where: \.isLetter) ? text : nil
     }
 
-    /// The value of a plain number; `nan` and `inf` count, and hexadecimal ones do not.
+    /// Parses a plain number; accepts `nan` and `inf`, but not hexadecimal.
     package static func value(of text: String) -> Double? {
         text.utf8.contains { "xX(".utf8.contains($0) } ? nil : Double(text)
     }
@@ -110,7 +112,7 @@ private indirect enum JSONValue: Decodable {
     case last(JSONValue)
     case other
 
-    /// JSON5 has the `NaN` and `Infinity` that Python writes, and the comments and commas that people do.
+    /// Parses as JSON5, to accept Python's `NaN` and `Infinity`, comments and trailing commas.
     init?(_ text: String) {
         let decoder = JSONDecoder()
         decoder.allowsJSON5 = true

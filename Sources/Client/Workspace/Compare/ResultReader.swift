@@ -6,10 +6,10 @@ import Model
 
 /// Reads named files of a task, or of all members of an array, and fetches nothing else.
 package struct ResultReader: Sendable {
-    /// One file of one row: its numbers, or a text that follows its name, such as `is empty`.
+    /// A result file's numbers, or an error to print after the file's name, such as `is empty`.
     package typealias Reading = Result<ResultFile, InvalidInput>
 
-    /// A file that a row wants from a part.
+    /// A result file to read for one row of the comparison.
     private struct Request: Sendable {
         let row: Int
         let file: Int
@@ -23,14 +23,14 @@ package struct ResultReader: Sendable {
     private let positions: [UInt32: Int]
     private let names: [String]
 
-    /// Each path is a file or a glob in `/work`, in which `{NAME}`, `{}` and `{index}` stand for a member's.
+    /// `paths` are files or globs in `/work`; `{NAME}`, `{}` and `{index}` expand per array member.
     package init(_ paths: [String], of task: TaskView, rows: [RowView], _ api: BlobAPI) {
         (self.paths, self.task, self.rows, reader) = (paths, task, rows, PartReader(api))
         positions = Dictionary(rows.enumerated().map { ($1.index ?? 0, $0) }) { $1 }
         names = (try? task.spec?.checkedGrid())?.names ?? []
     }
 
-    /// The readings by row, and then by path.
+    /// Reads the result files; the results are indexed by row, and then by path.
     package func read() async throws -> [[Reading]] {
         var readings = rows.map { row in
             let hasEnded = RunState.finished.contains(row.state)
@@ -54,7 +54,7 @@ package struct ResultReader: Sendable {
             }
             return readings
         }
-        // The task may have ended since it was looked up. Of several ranks, the lowest counts.
+        // The task may have ended since its lookup. If several ranks wrote a file, the lowest wins.
         let now = task.isTerminal ? task : try await api.connection.task(task.id)
         if now.isTerminal { try await take(now.storedParts.reversed(), isGrowing: false) }
         return readings
@@ -87,7 +87,7 @@ package struct ResultReader: Sendable {
         return values.reduce(plain) { $0.replacing("{\($1.0)}", with: $1.1) }
     }
 
-    /// Finds the files first, so that one request fetches them all; blocks.
+    /// Reads the requested files from `parts`, fetching them all in one request; blocks.
     private func read(_ parts: [ResultPart], isGrowing: Bool) throws -> [(Request, Reading)] {
         try reader.fetchManifests(of: parts)
         var (readings, due) = (
@@ -125,7 +125,7 @@ package struct ResultReader: Sendable {
         return readings
     }
 
-    /// The one file that the writer itself made at a path, whose blobs are then queued.
+    /// Finds the single file that matches `request`, if the task wrote it, and queues its blobs.
     private func find(_ request: Request, in part: ResultPart, _ files: TreeView) throws
         -> TreePath?
     {

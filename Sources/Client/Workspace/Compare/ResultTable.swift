@@ -2,15 +2,15 @@ import Console
 import ControlAPI
 import Foundation
 
-/// The last row of a table as a program or a spreadsheet saves it, under the headings of its columns.
+/// Extracts the last row of a CSV-like table, naming each value by its column heading.
 struct ResultTable {
     private(set) var fields: [ResultFile.Field] = []
 
-    /// The separators that are tried, in order; a space stands for any run of them.
+    /// The cell separators that are tried, in order; a space matches any run of spaces.
     private static let separators: [Character] = ["\t", ";", ",", "|", " "]
     /// How many lines of a long file's beginning, and of its end, are read.
     private static let edgeLineCount = 2_000
-    /// Where rows agree in one of these columns they are one record, as Lightning writes them.
+    /// Rows that match in one of these columns are merged, since Lightning splits its records.
     private static let counters = ["epoch", "step"]
 
     /// Finds the separator, the headings below any title, and the last row above any note.
@@ -76,7 +76,7 @@ struct ResultTable {
         }
     }
 
-    /// Whether a separator splits the headings and the rows; without headings, a comma may be a decimal one.
+    /// Whether `separator` splits the table into columns; without headings, `1,5` is one number.
     private static func fits(_ rows: [[String]], separator: Character) -> Bool {
         guard let last = rows.last(where: { !isNote($0) }) else { return false }
         guard let top = heading(among: rows) else {
@@ -90,7 +90,7 @@ struct ResultTable {
     /// The row of headings; `nil` if the table has only numbers.
     private static func heading(among rows: [[String]]) -> Int? {
         guard let end = rows.lastIndex(where: { !isNote($0) }) else { return nil }
-        // Headings have no numbers. Unlike a title, they are as many as the cells, and few are empty.
+        // To tell headings from a title, prefer a row as wide as the data, with few empty cells.
         func rank(_ row: [String]) -> (Int, Int) {
             (row.count == rows[end].count ? 1 : 0, row.count { !$0.isEmpty })
         }
@@ -100,7 +100,7 @@ struct ResultTable {
             return zip(rows[0], rows[end]).contains { !isNumber($0) && !$0.isEmpty && isNumber($1) }
                 ? 0 : nil
         }
-        // A title may look just like them, but stands above.
+        // With one column, a title looks like the heading, so take the lower row.
         while best + 1 < end, !rows[best + 1].contains(where: isNumber),
             rank(rows[best + 1]) == rank(rows[best]),
             rows[best].count == 1
@@ -112,7 +112,7 @@ struct ResultTable {
 
     private static func isNumber(_ cell: String) -> Bool { ResultFile.number(in: cell) != nil }
 
-    /// Whether a row is a comment, or a lone remark.
+    /// Whether a row is a comment or a lone piece of text, rather than data.
     private static func isNote(_ row: [String]) -> Bool {
         row[0].first == "#" || !row.contains(where: isNumber) && row.count { !$0.isEmpty } <= 1
     }

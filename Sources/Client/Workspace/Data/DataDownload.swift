@@ -20,7 +20,7 @@ package struct DataDownload {
         api = BlobAPI(node)
     }
 
-    /// Merges the files into a folder; by default one with the set's name, or for a part the current one.
+    /// Merges the files into `given`; the default is the data set's name, or `.` for a subpath.
     package func run(to given: String?) async throws {
         guard given != "-" else {
             throw ClientFailure(
@@ -78,12 +78,12 @@ package struct DataDownload {
         }
     }
 
-    /// Names the files of a local folder that a set lacks, such as those of an earlier version.
+    /// Lists the local files that the data set lacks, such as those of an earlier version.
     private static func files(
         in folder: String, notIn manifest: TreeManifest, _ source: some BlobSource
     ) throws -> String? {
         guard !Files.names(in: folder).isEmpty else { return nil }
-        // Only hashes are kept; a collision at worst leaves a file unnamed.
+        // Keep only hashes of paths; at worst, a collision omits a file from the list.
         var known: Set<Int> = []
         try manifest.forEachEntry(from: source) { known.insert($0.path.hashValue) }
         var (others, options, local) = (PathTally(), PackOptions(), PackSource(path: folder))

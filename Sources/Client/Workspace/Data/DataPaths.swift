@@ -4,9 +4,9 @@ import FileTrees
 import Foundation
 import Model
 
-/// Translates between local paths and the places of a task's data sets.
+/// Translates between local paths and the paths at which a task's data sets are mounted.
 package enum DataPaths {
-    /// The values of `--data` outside a project, with paths as the task has them.
+    /// Converts the paths in `--data` values to paths in the task, for a run outside a project.
     package static func resolve(_ words: [String], isHere: Bool) throws -> [String] {
         let folder = isHere ? LocalPath(".").resolved : nil
         return try resolve(words) { _, path in
@@ -15,9 +15,10 @@ package enum DataPaths {
         }
     }
 
-    /// The values of `--data`, and those of `magpie.toml` that have another name and place.
+    /// Combines `--data` values with those in `magpie.toml`; `--data` wins for the same name or
+    /// path.
     ///
-    /// A value without a path takes the one that the file gives that name.
+    /// A `--data` value without a path uses the path that `magpie.toml` gives for that data set.
     static func resolve(_ own: [String], listed: [String], in project: Project) throws -> [String] {
         func place(_ path: String, in folder: String) -> String {
             let whole = LocalPath(path, in: folder).path
@@ -39,7 +40,7 @@ package enum DataPaths {
     /// The absolute paths of a task's data sets.
     static func all(of spec: SpecView) -> [String] { mounts(spec.data ?? []).map(\.path) }
 
-    /// The places of a task's data sets in `/work`, where local files are not sent.
+    /// The mount points of a task's data sets in `/work`; local files there are not uploaded.
     static func inWork(of spec: SpecView) -> [TreePath] {
         all(of: spec).filter { $0.lies(in: TaskFiles.directory) }.compactMap { try? TreePath($0) }
     }

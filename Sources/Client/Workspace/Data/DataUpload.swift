@@ -12,10 +12,10 @@ package struct DataUpload: Sendable {
     private let source: PackSource
     private let api: BlobAPI
 
-    /// How often the files are packed, if they change meanwhile or the node has lost blobs.
+    /// The most upload attempts; an upload is retried if files change or the node loses blobs.
     private static let attemptsMax = 3
 
-    /// Checks the arguments; with `followsLinks`, the set has the files that links lead to.
+    /// Checks the arguments; with `followsLinks`, symlinks are replaced by their targets.
     package init(_ name: String, from path: String, followsLinks: Bool, _ node: Connection) throws {
         guard try DataMount.parts(of: name).name == name else {
             throw InvalidInput("data put: give only a name, without a version or a path")
@@ -27,12 +27,12 @@ package struct DataUpload: Sendable {
         if type != S_IFDIR { source.destination = try TreePath(LocalPath(path).name ?? name) }
         source.entryCountMax = TreeLimits.dataEntryCountMax
         source.keptLinkTargets = followsLinks ? [] : nil
-        // A repository's settings may hold a login, and its history the files that were removed.
+        // Omit `.git`: its config may contain credentials, and its history deleted files.
         source.omittedPaths = [try TreePath(".git")]
         (self.name, self.source, api) = (name, source, BlobAPI(node))
     }
 
-    /// Uploads, names and copies the set, and tells the user what has happened.
+    /// Uploads the data set, registers its name, replicates it, and reports the outcome.
     package func run() async throws -> DataView {
         // Stay with one node: another would lack the blobs.
         let api = BlobAPI(try await api.connection.pinned())
@@ -92,7 +92,7 @@ package struct DataUpload: Sendable {
         )
     }
 
-    /// Looks at every file, so that a refusal comes before any upload.
+    /// Scans all files to plan the upload, so that any error comes before data is sent.
     private func survey(_ cache: UploadCache?, present: BlobSet) async throws -> SharedUploadPlan {
         let bar = ProgressBar("looking at the files")
         defer { bar.finish() }
@@ -112,7 +112,7 @@ package struct DataUpload: Sendable {
         options.entryCountMax = TreeLimits.dataEntryCountMax
     }
 
-    /// Waits for copies as long as they advance, since a node ends each wait after an hour.
+    /// Waits for replication while it advances, asking again when the node's 1-hour wait ends.
     private func copy(_ tree: FileTree, wanted: Int, _ api: BlobAPI) async throws -> Int {
         let bar = ProgressBar("copying to a second node")
         defer { bar.finish() }

@@ -4,7 +4,7 @@ import Model
 
 /// Reads the blobs of one tree from a node, ahead of the unpacker; one thread at a time.
 final class BlobDownloader: BlobSource {
-    /// What was fetched along with other trees.
+    /// The blobs that were prefetched in one batch for this tree and others.
     let prefetch: TreePrefetch?
     private let tree: BlobDigest
     private let feed: BlobFeed
@@ -33,7 +33,7 @@ final class BlobDownloader: BlobSource {
         }
     }
 
-    /// The blob that a failed read lacked; `nil` if the whole tree is unreachable.
+    /// The lost blob that made the last read fail; `nil` if the whole tree is unreachable.
     func takeLostBlob() -> BlobDigest? {
         guard let lost = missing.take(), (try? feed.fetch(TreeBlob(tree, of: tree))) != nil else {
             return nil

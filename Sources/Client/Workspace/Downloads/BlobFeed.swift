@@ -15,7 +15,7 @@ final class BlobFeed {
 
     /// How much is read ahead; twice as much may be in memory.
     private static let aheadSizeBytesMax = 8 << 20
-    /// How many unwanted blobs are read and dropped; for more, a new request is cheaper.
+    /// The most unwanted blobs to read and discard; to skip more, a new request is cheaper.
     private static let skippedCountMax = 4
     /// How often a waiting reader checks for an interruption.
     private static let pollInterval: DispatchTimeInterval = .milliseconds(100)

@@ -11,9 +11,9 @@ struct ConflictLines {
         var moreCount = 0
     }
 
-    /// What avoids a clash between the members of an array.
+    /// Advice for when several array members write the same path.
     static let apartAdvice = "to give each member its own folder, add --apart DIR"
-    /// How many further versions a line names.
+    /// The most conflicting versions listed in one line, besides the kept file.
     private static let namedMax = 9
 
     private var lines: [Line] = []

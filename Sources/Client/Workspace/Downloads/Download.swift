@@ -9,20 +9,20 @@ import Synchronization
 
 /// Merges the parts of a task's results into a local folder, and marks them as fetched.
 ///
-/// If several ranks or chunks wrote a path, the first wins. Other versions are saved beside it
-/// under their writer's index, and reported. Calls must not overlap, except for `halt`.
+/// If several ranks or chunks wrote a path, the first wins. Other versions are saved beside it with
+/// their rank or array index in the name, and reported. Calls must not overlap, except for `halt`.
 package final class Download: @unchecked Sendable {
     /// Why the files are downloaded.
     enum Purpose: Equatable {
         /// `client cp`; with `force`, it also replaces local files that have changed.
         case copy(force: Bool)
-        /// An attached run; results count as fetched even if local-only folders are skipped.
+        /// An attached run; results count as fetched even if folders such as venvs are skipped.
         case run
-        /// A round of live sync; nothing counts as fetched.
+        /// One update by live sync; no result is marked as fetched.
         case liveSync
-        /// A round of `--follow`, whose files can be taken back.
+        /// One update by `--follow`; its files are provisional, and may be removed again.
         case follow
-        /// `client cp --inputs`; `force` is as for a copy.
+        /// `client cp --inputs`; with `force`, it also replaces local files that have changed.
         case inputs(force: Bool)
 
         var isForced: Bool { self == .copy(force: true) || self == .inputs(force: true) }
@@ -32,25 +32,25 @@ package final class Download: @unchecked Sendable {
 
     /// The local folder, with its cache and sync state.
     struct Destination {
-        /// The folder, or the name of the copy.
+        /// The folder to copy into, or the path that the copied file or folder gets.
         var path: String
         /// The folder's upload cache, which records the written files.
         var cache: UploadCache?
-        /// Compares the folder with the task's copy, if it was uploaded.
+        /// Compares the local folder with the task's final files, if the folder was uploaded.
         var comparison: LocalComparison?
         /// The state of live sync, if this download continues it.
         var liveSync: LiveSyncFiles?
-        /// The state of `--follow`, if this download makes its rounds or continues them.
+        /// The state of `--follow`, if this is one of its updates or its final download.
         var followed: FollowedFiles?
         /// Whether each member of an array gets its own folder in `path`.
         var isApart = false
-        /// Where the files of the task's home go; if `nil`, they are copied as a folder like any other.
+        /// Where files from the task's home folder go; if `nil`, they are copied as a subfolder.
         var home: HomeTargets?
-        /// Outside the project: the folder among the project's backups that gets every replaced file.
+        /// The project's backup subfolder for files that are replaced outside the project.
         var backups: [String]?
         var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
 
-        /// Whether `path` is the copy's name, and not a folder to put it in.
+        /// Whether `path` is the new name of the copied item, rather than a folder to copy into.
         var namesCopy: Bool {
             LocalPath(path).type != S_IFDIR && path.utf8.last != UInt8(ascii: "/")
         }
@@ -70,7 +70,7 @@ package final class Download: @unchecked Sendable {
     private let request: FileSelection.Request
     private let purpose: Purpose
     private let destination: Destination
-    /// Whether the destination was the copy's name when the first file came.
+    /// Whether, before any file was written, the destination was a new name rather than a folder.
     private let isRenaming: Bool
     private let local: LocalMerge
     private var fetched: FetchedResults
@@ -79,7 +79,7 @@ package final class Download: @unchecked Sendable {
         in: destination.path, grid: try? task.spec?.checkedGrid())
     private lazy var sharing = PartSharing(of: task, isApart: destination.isApart, local)
 
-    /// The most parts in a batch, and roughly the most entries.
+    /// The most parts in a batch, and also the rough limit on the batch's tree entries.
     private static let batchCountMax = 2_048
     private static let batchEntryCount: UInt64 = 200_000
     /// A batch's rough size limit, which bounds the comparing done before any file is written.
@@ -142,7 +142,7 @@ package final class Download: @unchecked Sendable {
         }
     }
 
-    /// Writes one round of `--follow`; a part that fails does not hold up the others.
+    /// Writes one `--follow` update; a part that fails does not hold up the others.
     func mergeRound(_ parts: [ResultPart]) async throws {
         guard let followed = destination.followed else { return }
         try await reader.blocking { [self] in
@@ -275,7 +275,7 @@ package final class Download: @unchecked Sendable {
         }
     }
 
-    /// Returns whether all of the part is on this machine.
+    /// Writes a part's selected files; returns whether the whole part is now on this machine.
     private func write(_ part: ResultPart, _ files: TreeView, _ marks: OutputMarks) throws -> Bool {
         guard reader.interruption.signal == nil else { throw CancellationError() }
         let (manifest, source) = try reader.open(files)
@@ -309,7 +309,7 @@ package final class Download: @unchecked Sendable {
             tops: task.spec?.localPaths ?? [])
     }
 
-    /// Writes the files of the task's home to the paths that the user named; returns whether all had one.
+    /// Copies files from the task's home to their local paths; returns `false` if any was skipped.
     private func writeHome(
         of part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader,
         _ marks: OutputMarks
@@ -318,7 +318,7 @@ package final class Download: @unchecked Sendable {
         let found = try home.find(in: manifest, from: source)
         for path in found.paths {
             let real = LocalPath(path.real)
-            // An existing folder is itself the destination, so that no link in it leads out of it.
+            // Use an existing folder as the merge's root, so that no symlink can lead out of it.
             let fills = real.type == S_IFDIR && real.linkTarget == nil
             guard let place = path.place, let name = real.name else { continue }
             let selection = try FileSelection(
@@ -376,7 +376,7 @@ package final class Download: @unchecked Sendable {
                 if liveSync?.isNews($0) != false { local.conflicts.add($0) }
             }
         }
-        // A folder that is given the name of a local file goes beside that file.
+        // If a folder is copied onto a local file, keep the file and put the folder beside it.
         if selection.lastFile?.path != selection.subpath,
             LocalPath(destination.path).type == S_IFREG
         {
@@ -385,7 +385,7 @@ package final class Download: @unchecked Sendable {
         if isRenaming, self.destination.followed != nil, destination.backups == nil,
             !destination.namesCopy
         {
-            // An earlier round has made the copy.
+            // An earlier `--follow` update created the folder, so merge into it without nesting.
             options.takesContent = true
         }
         if !purpose.isInputs {
@@ -397,7 +397,7 @@ package final class Download: @unchecked Sendable {
                 part, manifest, source, into: destination.path, options: options)
         }
         if purpose != .run || self.destination.followed != nil {
-            // If this fails, the merge meets the same cause and reports it.
+            // Ignore errors: the merge will hit the same error and report it.
             try? FileAppender.extend(manifest, from: source, in: destination.path, options: options)
         }
         try DamagedFiles.merge(

@@ -6,7 +6,7 @@ import Model
 /// Writes one file of a task's results to standard output, for `client cp TASK:PATH -`.
 struct FilePrinter {
     let path: String
-    /// The project's own paths in the task.
+    /// The project's local paths, which are symlinks to `/work` in the task.
     let tops: [String]
     let reader: PartReader
 
@@ -55,7 +55,7 @@ struct FilePrinter {
         return made ?? kept.values.first
     }
 
-    /// A part's last selected file; `nil` if it has none, or a retry replaced its only one.
+    /// A part's last selected file; `nil` if none is selected, or only one that a retry rewrote.
     private func file(of part: ResultPart) async throws -> (path: TreePath, isMade: Bool)? {
         try await reader.read(part) {
             [path, reader] manifest, source -> (path: TreePath, isMade: Bool)? in

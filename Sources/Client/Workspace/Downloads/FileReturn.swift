@@ -7,7 +7,7 @@ import Model
 package struct FileReturn: Sendable {
     /// The node that the files come from.
     package let api: BlobAPI
-    /// Whether the files are copied; otherwise they are only mentioned.
+    /// Whether the files are downloaded; otherwise a notice only says where they are.
     package let isWanted: Bool
     /// The `--download` patterns, which the node has applied already.
     let patterns: [String]
@@ -27,7 +27,7 @@ package struct FileReturn: Sendable {
             : Self.command(for: task, to: destination.path)
     }
 
-    /// Prepares `--follow`; the download of the results then continues its rounds.
+    /// Creates the follower for `--follow`, which shares its state with the final download.
     package mutating func follower(of task: TaskView) -> Follower {
         Follower("", patterns: patterns, of: task, takesEnded: false, into: &destination, api)
     }
@@ -41,7 +41,7 @@ package struct FileReturn: Sendable {
     ///
     /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func run(for task: TaskView) async -> Int32? {
-        // Live sync has already named what each attempt left behind.
+        // With live sync, each stopped attempt's leftover files were already reported.
         let notices = destination.liveSync == nil ? await stoppedAttempts(of: task) : []
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
@@ -70,7 +70,7 @@ package struct FileReturn: Sendable {
         try destination.comparison?.finish()
     }
 
-    /// Returns whether no part is missing.
+    /// Downloads the task's results; returns `false` if any part is missing.
     private func bring(_ task: TaskView) async throws -> Bool {
         let parts = try await TaskResults(of: task, .init(runPatterns: patterns), api).parts
         let hasRun = parts.total != nil || task.started != nil && task.state != .lost
@@ -95,7 +95,7 @@ package struct FileReturn: Sendable {
         return !download.isIncomplete
     }
 
-    /// Notices on stopped attempts; refetches the task, since a log's final view omits them.
+    /// Notices about stopped attempts; refetches the task, since the log's `TaskView` omits them.
     private func stoppedAttempts(of task: TaskView) async -> [String] {
         guard task.checkpoint != nil, task.attempts.count > 1 else { return [] }
         let whole = try? await api.connection.task(task.id)

@@ -9,7 +9,7 @@ package struct FileSelection {
         case all(patterns: [String])
         /// A file, a folder or a glob, as `client cp` takes it.
         case path(String)
-        /// One entry under a local name; with `fills`, a folder's content goes into the destination.
+        /// One entry, saved as `name`; with `fills`, only a folder's contents are copied.
         case entry(TreePath, name: String, fills: Bool)
 
         /// An empty path means everything.
@@ -48,7 +48,7 @@ package struct FileSelection {
     private var folders: Set<TreePath> = []
     private let includesGit: Bool
     private let omission: PathOmission
-    /// The project's own paths in the task, through which absolute links stay in the tree.
+    /// The project's local paths; absolute symlinks below them are resolved within the tree.
     private let tops: [String]
 
     /// Git's folder, skipped by default because its hooks would let a task run code here.
@@ -146,7 +146,7 @@ package struct FileSelection {
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         isWhole = true
         var parents: [TreePath] = []
-        // Selected files whose path is a prefix of this entry's, which may be their journal.
+        // Selected files whose journal the current entry may be, as `db-wal` is for `db`.
         var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
             files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }

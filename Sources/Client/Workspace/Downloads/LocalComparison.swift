@@ -14,7 +14,7 @@ package final class LocalComparison: @unchecked Sendable {
     private var latestMarks: TreeView?
     private let noteMerged: () -> Void
 
-    /// How many paths a line names.
+    /// The most paths listed in one notice.
     private static let shownMax = 10
 
     /// Compares the folder with the results of a task or an array.
@@ -31,7 +31,7 @@ package final class LocalComparison: @unchecked Sendable {
         )
     }
 
-    /// For `client cp` of all outputs; `nil` unless the task has ended and `folder` was its upload.
+    /// A comparison for `client cp`; `nil` unless the task has ended and was sent from `folder`.
     convenience init?(copying task: TaskView, to folder: String) {
         guard task.isTerminal, task.member == nil, let spec = task.spec,
             let real = LocalPath(folder).resolved, spec.localPaths?.contains(real) == true
@@ -47,7 +47,7 @@ package final class LocalComparison: @unchecked Sendable {
         latestMarks = tree
     }
 
-    /// Deletes and reports, once all files have come back.
+    /// Applies `--delete` and reports the differences; call it after all files are downloaded.
     package func finish() throws {
         let findings = try comparison.finish()
         noteMerged()
@@ -81,7 +81,7 @@ package final class LocalComparison: @unchecked Sendable {
         ].compactMap { $0 }
     }
 
-    /// Whether a path is worth reporting; folders of trackers such as wandb are not.
+    /// Whether a path is worth reporting; folders of experiment trackers such as wandb are not.
     private static func isNews(_ path: TreePath) -> Bool {
         !LocalPath("\(path)").names.contains(where: ProjectSetup.trackers.contains)
     }

@@ -24,13 +24,13 @@ final class LocalMerge {
     var conflicts = ConflictLines()
     /// The files of failed chunks that were taken from a retry instead.
     var retried = PathTally()
-    /// The ranks or members whose partial files were taken.
+    /// The ranks or array members whose partial files were downloaded.
     var partialParts: [String] = []
     let unsynced = UnsyncedWrites()
     let origins: FileOrigins
-    /// Held while files are written, and while a round of `--follow` could use this state.
+    /// Held while files are written, and whenever a `--follow` update could race for this state.
     let writing = Mutex(())
-    /// How many local-only folders were left unchanged, skipping the task's files in them.
+    /// How many folders the merge skipped because they only work locally, such as virtualenvs.
     private(set) var untouchedCount = 0
 
     private let task: String
@@ -59,7 +59,7 @@ final class LocalMerge {
     /// Advice for the first symlink that was not followed; shown only once.
     private var linkAdvice: (text: String, isTold: Bool)?
 
-    /// How many untouched folders are listed before a final "more" line.
+    /// How many skipped folders (see `LocalOnlyFolder`) are listed before a final "more" line.
     private static let untouchedCountMax = 10
 
     /// Creates the state; files from the same `author` (default: the task) may be overwritten.
@@ -70,8 +70,8 @@ final class LocalMerge {
 
     /// The options for one merge.
     ///
-    /// A running task's files are not backdated: they are not a finished build, and file watchers
-    /// must see them change.
+    /// A running task's files don't get backdated mtimes: they are not a finished build, and file
+    /// watchers must see them change.
     func options(for selection: FileSelection, into destination: String, hasEnded: Bool = true)
         -> MergeOptions
     {
@@ -92,7 +92,7 @@ final class LocalMerge {
         gitCommand = "client cp \(isInput ? "--inputs " : "")\(task):.git FOLDER"
     }
 
-    /// Notes a run folder that got a member's suffix, since another member has made it too.
+    /// Notes that a tool's per-run folder was renamed, since another array member used its name.
     func noteSeparated(_ path: String) {
         if separated.insert(path).inserted { untoldSeparated.add(path) }
     }
@@ -100,12 +100,12 @@ final class LocalMerge {
     /// Notes that a full copy skipped some files.
     func noteLeftOut() { hasLeftOut = true }
 
-    /// Notes a file in the task's home for which this machine has no recorded place.
+    /// Notes a file from the task's home folder that has no recorded local destination.
     func noteStranded(_ path: String, copiedTo folder: String?) {
         let copy = folder.map {
             Self.shown("\($0)/\(TreePath.taskHome)".replacing("//", with: "/"))
         }
-        // The hint takes the file's whole folder, where a program most likely wrote others too.
+        // Suggest copying the file's whole folder, which probably contains other outputs too.
         let names = path.fields(separatedBy: "/")
         let depth = max(names.count - 1, 2)
         let nearest = names.prefix(depth).joined(separator: "/")
@@ -209,7 +209,7 @@ final class LocalMerge {
         path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
     }
 
-    /// Looks for a local edit among the uploaded files, using at most 5% of the time.
+    /// Looks for an uploaded file that was edited locally; throttled to 5% of the elapsed time.
     private func searchEdit(in folder: String) {
         let start = ContinuousClock.now
         guard edit == nil, start >= nextEditSearch else { return }
@@ -229,7 +229,7 @@ final class LocalMerge {
         case .withdrawn(let path, let folder):
             withdrawn.add(Self.shown(path))
             replacedFolder = Self.shown(folder)
-        // Tools link to their own logs in the cache, which stays on the node.
+        // Ignore dangling links into `.cache`, which stays on the node: tools link to logs there.
         case .dangling(_, let target) where target.contains("/.cache/"): break
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .unfollowed(let link, let path):
@@ -252,7 +252,7 @@ final class LocalMerge {
         }
     }
 
-    /// Advice on getting a symlink followed; `path` is the task's entry, if it can be copied again.
+    /// Advice on making downloads follow `link`; `path` is the entry to copy again, if any.
     private func advice(on link: String, _ path: TreePath?) -> String {
         let start = "client: a download follows such a link only once you have named it; "
         guard let path else { return start + "name \(link) in --download or --upload" }

@@ -3,25 +3,25 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Gives each member of an array a folder of its own, named by its values, for `--apart`.
+/// Gives each array member a folder of its own, named after its grid values, for `--apart`.
 final class MemberFolders {
     private let top: String
     private let grid: Grid?
-    /// The members whose values an earlier member has too.
+    /// The array members whose grid values duplicate those of an earlier member.
     private lazy var repeats: Set<UInt32> = {
         guard let grid else { return [] }
         var seen: Set<String> = []
         return Set((1...UInt32(grid.count)).filter { !seen.insert(Self.name(grid, $0)).inserted })
     }()
 
-    /// The longest name before its `member=N`; file systems allow 255 bytes.
+    /// The longest folder name, leaving room for a `member=N` suffix within the 255-byte limit.
     private static let sizeBytesMax = 230
 
     init(in top: String, grid: Grid?) { (self.top, self.grid) = (top, grid) }
 
-    /// The folder of the members with these indices, with a slash at its end.
+    /// The folder for the array members with these indices, with a trailing slash.
     ///
-    /// - Throws: `ClientFailure` if that is a link, which some task may have made.
+    /// - Throws: `ClientFailure` if the path is a symlink, which a task may have planted.
     func path(ofMembers indices: String) throws -> String {
         var name = "members=" + indices.prefix(Self.sizeBytesMax)
         if let index = UInt32(indices) {
@@ -34,7 +34,7 @@ final class MemberFolders {
         return try Self.path(named: name, in: top)
     }
 
-    /// The folder of a task that is one of several.
+    /// The folder for one task, when several tasks are copied with `--apart`.
     static func path(of task: TaskView, in top: String) throws -> String {
         try path(named: (task.name.map { "\($0)-" } ?? "") + task.id.suffix(12), in: top)
     }
@@ -47,13 +47,13 @@ final class MemberFolders {
         return path + "/"
     }
 
-    /// Such as `lr=0.1,seed=3`; it begins with a letter or `_`, so it is never `..` or an option.
+    /// A folder name like `lr=0.1,seed=3`; it starts with a letter or `_`, never `..` or `-`.
     private static func name(_ grid: Grid, _ index: UInt32) -> String {
         zip(grid.names, grid.values(of: index)).map { "\($0)=\(escaped($1))" }.joined(
             separator: ",")
     }
 
-    /// Writes `/`, `%` and the characters that a terminal would act on as `%2F` and the like.
+    /// Percent-encodes `/`, `%` and terminal control characters.
     private static func escaped(_ value: String) -> String {
         value.unicodeScalars.map { scalar in
             let text = String(scalar)

@@ -4,22 +4,22 @@ import FileTrees
 import Model
 import Synchronization
 
-/// The local symlinks that the user has named, which a download may follow out of its folder.
+/// The local symlinks in paths that the user typed, which a download may follow out of its folder.
 ///
-/// Each is remembered for a later `client cp`, until its target changes.
+/// Each link is remembered for a later `client cp`, until its target changes.
 final class NamedLinks {
-    /// The links named in this command, which count even if the cache cannot be written.
+    /// The symlinks typed in this command, which are trusted even if they cannot be saved.
     private static let typed = Mutex<Set<String>>([])
 
     private lazy var keys = NamedLinks.typed.withLock { $0 }.union(Memo.links.lines)
 
-    /// Whether the link at a path was named.
+    /// Whether the user has typed a path through this symlink, so that downloads may follow it.
     func contains(_ link: String) -> Bool { keys.contains(Self.key(of: link)) }
 
     /// Remembers the links on a path that the user has typed.
     static func add(on path: String) { add(links(on: path)) }
 
-    /// Remembers the links that the options of a run name.
+    /// Remembers the symlinks on the paths in a run's options.
     static func add(namedBy files: FileOptions, _ spec: SpecView) {
         let patterns = (try? DownloadGlobs(spec.files?.download ?? []))?.literalPaths ?? []
         let results = patterns + spec.checkpointFolders.compactMap { try? TreePath($0) }

@@ -63,7 +63,7 @@ final class PartReader: @unchecked Sendable {
         return (try TreeManifest(root: digest, from: source), source)
     }
 
-    /// Reads which inputs the part's writer deleted or left unchanged; blocks.
+    /// Reads which inputs the part's task, rank or chunk deleted or left unchanged; blocks.
     func marks(of part: ResultPart) throws -> OutputMarks {
         guard let tree = try part.marks?.tree().digest else { return OutputMarks() }
         if latest.tree != part.marks {

@@ -31,7 +31,7 @@ final class PartSharing {
         options.takesContent = true
     }
 
-    /// Lets a rank or chunk replace its own files and old ones, but not those of the others.
+    /// Lets a rank or chunk overwrite its own and pre-existing files, but not another part's.
     func share(
         _ options: inout MergeOptions, of part: ResultPart, force: Bool,
         in destination: Download.Destination,
@@ -71,7 +71,7 @@ final class PartSharing {
         }
     }
 
-    /// Keeps a member's run folders whole, beside those that another member has made.
+    /// Renames a tool's per-run output folder if another array member used the same name.
     func separateRunFolders(
         _ options: inout MergeOptions, of part: ResultPart, in destination: Download.Destination,
         _ manifest: TreeManifest, _ source: BlobDownloader
@@ -108,7 +108,7 @@ final class PartSharing {
 }
 
 extension ResultPart {
-    /// The indices of the members that wrote the part; `nil` outside an array.
+    /// The indices of the array members that wrote the part; `nil` outside an array.
     func members(in task: TaskView) -> String? {
         if case .chunk(_, let indices) = writer { return indices }
         return task.member.map { "\($0.index)" }

@@ -2,17 +2,17 @@ import Console
 import FileTrees
 import Model
 
-/// Finds the run folders of known tools that another member of a sweep has made too.
+/// Finds known tools' per-run output folders whose names collide between array members.
 ///
-/// On a shared disk each member would have counted on to a name of its own.
+/// On a shared disk, the tool would have given each member's folder a different number.
 struct RunFolders {
     private let rules = KnownTools.runFolders.compactMap { rule in
         (try? Regex("(^|/)(\(rule.pattern))$")).map { (pattern: $0, marker: rule.marker) }
     }
 
-    /// The run folders of a tree that are at or below `subpath`, and whose name another member has.
+    /// The per-run folders at or below `subpath` whose names another array member already uses.
     ///
-    /// The first member to bring a folder keeps its name, in later downloads to that place too.
+    /// The member downloaded first keeps the name, also in later downloads to the same destination.
     func taken(
         in manifest: TreeManifest, _ source: some BlobSource, below subpath: TreePath,
         by member: String,

@@ -14,7 +14,7 @@ package struct TaskCopy {
     package var from: String?
     /// The only attempt, and the only rank, to copy from.
     package var attempt, rank: Int?
-    /// Whether the files come while the task runs, and whether those that were sent come instead.
+    /// Whether to copy while the task runs (`--follow`), and to copy its inputs (`--inputs`).
     package var (follows, isInputs) = (false, false)
     /// Whether each member of an array, or else the task, gets its own folder in the destination.
     package var isApart = false
@@ -69,7 +69,7 @@ package struct TaskCopy {
         self.init(of: task.id, path: path, to: folder.isRoot ? top : "\(top)/\(folder)/", node)
     }
 
-    /// The path among a task's files of one that the task had in its project or its home.
+    /// Converts a path in the local project or home folder to its path among a task's files.
     package static func place(of path: String) -> String {
         if path.isAbsolutePath, let place = try? Project.find()?.place(of: path), place != path {
             return place
@@ -128,7 +128,7 @@ package struct TaskCopy {
             let start = DownloadGlobs.literalStart(of: try TreePath(path))
             notices = await StoppedAttempts(api: api, task: task, path: start).notices()
         }
-        // Print these even on failure: the path may exist only in an earlier attempt.
+        // Print the notices even on failure: the path may exist only in an earlier attempt.
         defer { for notice in notices { Output.error(notice) } }
         let choice = TaskResults.Choice(
             path: path, checkpoint: from, attempt: attempt, rank: rank, isInputs: isInputs)
@@ -149,7 +149,9 @@ package struct TaskCopy {
         }
     }
 
-    /// Files go to the home only with all results, and only if those go to the task's own project.
+    /// Where files from the task's home go.
+    ///
+    /// They go to the local home only when all results are copied into the task's own project.
     private func homeTargets(of task: TaskView) -> HomeTargets? {
         guard path.isEmpty, task.spec?.homePaths != nil else { return nil }
         guard !isApart, !isInputs, LocalPath(destination).resolved == task.spec?.resultFolder else {

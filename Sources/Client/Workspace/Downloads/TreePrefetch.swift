@@ -2,9 +2,9 @@ import APIClient
 import FileTrees
 import Model
 
-/// Fetches several trees together: their roots, their pages and their data in one round trip each.
+/// Fetches several trees together, in one round trip each for manifest roots, pages and file data.
 ///
-/// One thread at a time; the methods block.
+/// Use it from one thread at a time; the methods block.
 final class TreePrefetch: @unchecked Sendable {
     /// The cached manifest roots and pages, which a download reads several times.
     private var manifests: [BlobDigest: [UInt8]] = [:]
@@ -12,7 +12,7 @@ final class TreePrefetch: @unchecked Sendable {
     private var planned: Set<TreeBlob> = []
     private let data: BlobFeed
 
-    /// Enough for a million entries; further pages are fetched each time that they are read.
+    /// The manifest cache's size, enough for a million entries; pages beyond it are not cached.
     private static let sizeBytesMax = 16 << 20
 
     /// Fetches the manifests; an unavailable one fails only when its tree is read.
@@ -35,7 +35,7 @@ final class TreePrefetch: @unchecked Sendable {
         try keep(pages.filter { manifests[$0.digest] == nil }, from: feed)
     }
 
-    /// Whether the root and all pages of a tree are here.
+    /// Whether the root and all pages of a tree's manifest are cached.
     func hasManifest(of tree: BlobDigest) -> Bool {
         manifest(of: tree)?.pages.allSatisfy { manifests[$0] != nil } ?? false
     }

@@ -4,18 +4,18 @@ import FileTrees
 import Model
 import Synchronization
 
-/// What the rounds of `--follow` share with the download of the results.
+/// The state shared by the periodic downloads of `--follow` and the final download of the results.
 ///
 /// Only code that holds `local.writing` may call its methods.
 final class FollowedFiles: @unchecked Sendable {
     let local: LocalMerge
-    /// Whether the destination was the copy's name before the first round made it.
+    /// Whether, before the first download, the destination was a new name rather than a folder.
     let isRenaming: Bool
-    /// Tells a round in progress to stop.
+    /// Tells a `--follow` download in progress to stop.
     let isHalted = Atomic(false)
 
     private let interim: InterimFiles
-    /// The writers whose results have arrived; a round that was under way must not undo those.
+    /// The ranks or chunks whose final results have arrived, which no late snapshot may overwrite.
     private var settled: Set<Int> = []
 
     init(of task: String, into destination: Download.Destination) {
@@ -24,30 +24,30 @@ final class FollowedFiles: @unchecked Sendable {
         isRenaming = destination.namesCopy
     }
 
-    /// Whether any file from a round has not been settled by its writer's results.
+    /// Whether any file from a snapshot has not yet been reconciled with the final results.
     var hasLeftovers: Bool { !interim.openWriters.isEmpty }
 
-    /// Names the files that a round has newly left for the end.
+    /// Lists the files that were put off until the final download since the last call.
     func takeWithheld() -> String? { interim.takeWithheld() }
 
-    /// Removes what a running writer has removed; returns whether its files are still wanted.
+    /// Applies a running part's deletions locally; `false` if its final results have arrived.
     func begin(_ part: ResultPart, _ reader: PartReader) throws -> Bool {
         guard !settled.contains(part.writerKey) else { return false }
         try withdraw(missingFrom: part, reader)
         return true
     }
 
-    /// Writes a running writer's changes.
+    /// Writes the changes in a snapshot of a running task, rank or chunk.
     func merge(
         _ part: ResultPart, _ manifest: TreeManifest, _ source: BlobDownloader, into path: String,
         options: MergeOptions
     ) throws {
         var options = options
-        // Under the run's own name, the results of any rank or member replace these files.
+        // Make the whole task the author, so any rank's or chunk's results can replace these files.
         options.author = options.group ?? options.author
         options.note = { [note = options.note] in
             switch $0 {
-            // The download of the results reports these.
+            // Leave these notes for the final download to report.
             case .untouched, .dangling, .unfollowed: break
             default: note($0)
             }
@@ -58,7 +58,8 @@ final class FollowedFiles: @unchecked Sendable {
             options: options)
     }
 
-    /// Takes back what an ended writer's results lack, unless those are only some of what it wrote.
+    /// Withdraws files from earlier snapshots that a part's final results lack, if those are
+    /// complete.
     func settle(_ part: ResultPart, _ reader: PartReader) throws {
         settled.insert(part.writerKey)
         guard part.files != nil || part.hasExited, part.loss == nil, part.unstored == nil,

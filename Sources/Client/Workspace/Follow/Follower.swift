@@ -4,16 +4,16 @@ import ControlAPI
 import Glibc
 import Model
 
-/// Brings the files of a running task or array in rounds, until it ends.
+/// Periodically downloads the files of a running task or array, until it ends.
 package struct Follower: Sendable {
     private let task: TaskView
     private let path: String
     private let download: Download
-    /// Whether the rounds also take the chunks that have ended, since nothing else does until the end.
+    /// Whether ended chunks are downloaded too, instead of only after the whole array ends.
     private let takesEnded: Bool
     private var connection: Connection { download.reader.api.connection }
 
-    /// The seconds between two rounds, which grow by one for each half minute of following.
+    /// The range of seconds between downloads; the pause grows by 1 s for every 30 s of following.
     private static let pauses = 1...10
     /// How many parts' manifests are fetched together.
     private static let batchCount = 256
@@ -34,13 +34,13 @@ package struct Follower: Sendable {
             BlobAPI(api.connection.following([task])))
     }
 
-    /// Throws if a node is too old for the snapshots that following takes.
+    /// Throws if a node is too old to take the snapshots that `--follow` needs.
     package static func check(_ api: BlobAPI) async throws {
         guard let refusal = try await api.homeRefusal() else { return }
         throw ClientFailure("--follow: \(refusal); upgrade the daemon on every node")
     }
 
-    /// Follows until the task ends or this is canceled; returns only when nothing is being written.
+    /// Downloads until the task ends or the call is canceled; returns only after all writes finish.
     package func follow() async {
         let begin = ContinuousClock.now
         var (merged, isFailing): ([Int: TreeView?], Bool) = ([:], false)
@@ -94,14 +94,14 @@ package struct Follower: Sendable {
         throw ClientFailure("stopped following; the task goes on", code: 128 + signal)
     }
 
-    /// Whether the task has ended or is no longer kept, which explains a failed round.
+    /// Whether the task has ended or was collected, which would explain a failed download.
     private func isOver() async -> Bool {
         do { return try await connection.task(ifKept: task.id)?.isTerminal != false } catch {
             return false
         }
     }
 
-    /// Merges the parts whose trees differ from those in `merged`, by writer.
+    /// Merges the parts that have changed; `merged` holds each rank's or chunk's last merged tree.
     private func merge(_ parts: [ResultPart], _ merged: inout [Int: TreeView?]) async throws {
         var due = parts.filter { merged[$0.writerKey] != .some($0.files) }[...]
         while let batch = Array(due.prefix(Self.batchCount)).nonEmpty {

@@ -22,7 +22,8 @@ struct RunningWriters: Sendable {
         start = path.isEmpty ? nil : "\(DownloadGlobs.literalStart(of: try TreePath(path)))"
     }
 
-    /// A part for each writer that still runs; one without files has written none, or has a `loss`.
+    /// Snapshots each running task, rank or chunk; a part without files is empty, unless `loss` is
+    /// set.
     func parts() async throws -> [ResultPart] {
         var writers = (task.ranks?.map { ResultPart.Writer.rank($0.rank) } ?? [.task])
             .filter(task.isRunning)[...]
@@ -57,7 +58,7 @@ struct RunningWriters: Sendable {
             let tree = try await connection.outputsSoFar(of: id, rank: rank, below: start)
             part.files = tree.entries > 0 ? tree : nil
         } catch {
-            // The writer has just ended, or its folder is not ready.
+            // The task, rank or chunk has just ended, or its folder is not ready.
             if [.conflict, .notFound].contains((error as? ServerError)?.code) { return nil }
             part.loss = ClientFailure(error).message
         }

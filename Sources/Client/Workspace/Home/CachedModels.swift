@@ -5,11 +5,11 @@ import Model
 
 /// An entry of a model cache on this machine, such as Hugging Face's.
 struct CachedModel: Sendable {
-    /// Its absolute path.
+    /// The model's absolute local path.
     let path: String
-    /// The path below `~/.cache` of the folder in which the task looks for it.
+    /// The folder, relative to `~/.cache`, in which the task expects the model.
     let store: String
-    /// The names by which code asks for it, the fullest first.
+    /// The names by which code refers to the model, most qualified first.
     let names: [String]
 
     /// The entries of all known caches.
@@ -27,10 +27,10 @@ struct CachedModel: Sendable {
         }
     }
 
-    /// Whether a text has one of its names as a whole word.
+    /// Whether `text` contains one of the model's names as a whole word.
     ///
-    /// A name without its organisation may be an everyday word, so it counts only as a value, a call or
-    /// an argument: after a quote, `=`, `: `, `.` or a line's start.
+    /// A name without its `ORG/` prefix may be an everyday word, so it matches only where it looks
+    /// like a value, call or argument: after a quote, `=`, `: ` or `.`, or at the start of a line.
     func isNamed(in text: String) -> Bool {
         func isOfWord(_ byte: CChar) -> Bool {
             isalnum(Int32(UInt8(truncatingIfNeeded: byte))) != 0
@@ -58,7 +58,7 @@ struct CachedModel: Sendable {
 }
 
 extension [CachedModel] {
-    /// The folders to mount in a task's home; the files of one store share a folder.
+    /// The model folders to mount in a task's home; single-file models of one cache share a folder.
     func parts(in home: UserHome) -> [(path: String, place: String, parts: [SoftwareFolder.Part])] {
         var folders: [(path: String, place: String, parts: [SoftwareFolder.Part])] = []
         for model in self {

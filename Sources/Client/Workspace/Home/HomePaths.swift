@@ -4,14 +4,14 @@ import FileTrees
 import Glibc
 import Model
 
-/// A path in the user's home that is part of a run (`Docs/Internals/Decisions/0117`).
+/// A path in the user's home that is sent with a task and copied back (decision 117).
 struct HomePath: Hashable, Sendable {
     /// The path below the home, as the task sees it.
     let name: String
-    /// Where it leads on this machine; there may be nothing yet.
+    /// The local path with symlinks resolved; it need not exist yet.
     let real: String
 
-    /// Its path among the task's inputs and outputs.
+    /// The corresponding path in the task's input and output trees.
     var place: TreePath? { Self.place(of: name) }
 
     static func place(of name: String) -> TreePath? {
@@ -21,26 +21,28 @@ struct HomePath: Hashable, Sendable {
     }
 }
 
-/// Finds the paths in the home that a project's command names: they go along, and come back.
+/// Finds the home-folder paths in a project's command, which are uploaded and copied back.
 struct HomePaths: Sendable {
     /// The paths, none of which lies in another.
     private(set) var all: [HomePath] = []
-    /// Those among them that exist, and are therefore sent.
+    /// The paths that already exist locally, and are therefore uploaded.
     private(set) var sent: [HomePath] = []
 
-    /// The words with placeholders whose paths, one for each member, are among them.
+    /// The arguments with placeholders that were expanded into one path per array member.
     var patterns: [String] = []
 
-    /// The cache, which is the node's, and the client's logins and records.
+    /// Folders never sent: `.cache`, which the node provides, and the client's logins and records.
     private static let ownFolders = [".cache", ".config/magpie", ".local/state/magpie"]
-    /// Characters after which a name is not known until the task runs.
+    /// Characters that start a placeholder, glob or variable, which is expanded only at run time.
     private static let openCharacters: Set<Character> = ["{", "*", "?", "[", "$"]
 
     init() {}
 
-    /// Chooses among `words` and `named`, which may have dot components; `taken` are the paths that the task gets in another way.
+    /// Selects the home paths in `words` and `named`; only `named` may contain hidden components.
     ///
-    /// - Throws: `ClientFailure` if there are too many.
+    /// Paths that overlap `taken`, which the task gets in another way, are skipped.
+    ///
+    /// - Throws: `ClientFailure` if there are too many paths.
     init(
         among words: [String], named: [String] = [], in home: UserHome, _ visible: VisiblePaths,
         taken: [String]
@@ -71,12 +73,12 @@ struct HomePaths: Sendable {
         sent = all.filter { LocalPath($0.real).type != nil }
     }
 
-    /// Adds a folder in which a tool leaves results; what is in it now is not sent.
+    /// Adds a tool's output folder, which is copied back; its current contents are not uploaded.
     mutating func addOutput(_ name: String, in home: UserHome) {
         all.append(HomePath(name: name, real: LocalPath("\(home.real)/\(name)").destination))
     }
 
-    /// The uploads of the paths that exist, with the journals of a database.
+    /// The upload sources for the paths that exist, including the journal files of databases.
     var sources: [PackSource] {
         let places = Set(sent.compactMap(\.place))
         return sent.flatMap { path -> [PackSource] in
@@ -89,10 +91,10 @@ struct HomePaths: Sendable {
         }
     }
 
-    /// Whether a path is one of these, or lies in one.
+    /// Whether `real` is one of the selected home paths, or is inside one.
     func contains(_ real: String) -> Bool { all.contains { real.lies(in: $0.real) } }
 
-    /// The option that makes a path part of the run; `nil` if it cannot be.
+    /// The option that would send `path` with the task and copy it back; `nil` if none can.
     static func option(for path: String, in home: UserHome, _ visible: VisiblePaths) -> String? {
         Self.path(for: path, in: home, visible).map {
             "--home-path \(Shell.quoted("\(home.link ?? home.real)/\($0.name)"))"
@@ -121,7 +123,7 @@ struct HomePaths: Sendable {
             exists || !$0.contains(where: openCharacters.contains)
         }
         let typed = ([home.real] + names).joined(separator: "/")
-        // A quoted path with a space may have been split, and `a:b` may be a list.
+        // Also reject false matches: the project's path split at a space, and lists like `a:/b`.
         guard !names.isEmpty,
             !names.contains(where: { allowsDots ? $0 == ".." : $0.hasPrefix(".") }),
             !ownFolders.contains(where: {

@@ -4,19 +4,20 @@ import Foundation
 import Model
 import OperatingSystem
 
-/// What a project's run takes from the user's home besides its environment, and what it brings there.
+/// The paths and models that a project's run uploads from the user's home, or copies back to it.
 struct HomePlan: Sendable {
     let home: UserHome
-    /// The cached models that the command or the project's code names.
+    /// The cached models that are mentioned in the command or in the project's code.
     private(set) var models: [CachedModel] = []
     private(set) var paths = HomePaths()
 
     private let project: Project
     private let words: [String]
 
-    /// The most members whose own paths are found; for more, a placeholder stands for its whole folder.
+    /// The largest array whose paths are expanded per member; beyond it, the enclosing folder is
+    /// used.
     private static let memberCountMax = 200
-    /// The most cached models that are sent by name.
+    /// The most cached models that are uploaded because their names are mentioned.
     private static let modelCountMax = 24
 
     /// `words` are the command's possible paths, and the values of its options.
@@ -24,7 +25,7 @@ struct HomePlan: Sendable {
         (self.project, self.home, self.words) = (project, home, words)
     }
 
-    /// Chooses the models; returns a warning if there are too many.
+    /// Selects the cached models to upload; returns a warning if there are too many.
     mutating func chooseModels(_ shell: [String: String]) -> String? {
         let cached = CachedModel.all(shell).filter {
             LocalPath($0.path).resolved?.lies(in: project.top) == false
@@ -43,7 +44,7 @@ struct HomePlan: Sendable {
         }
     }
 
-    /// Chooses the paths that are part of the run; `shared` lists the folders that all nodes have.
+    /// Selects the home paths to upload and copy back; `shared` lists the nodes' shared folders.
     mutating func choosePaths(
         _ visible: VisiblePaths, for spec: SpecView, named: [String],
         beside software: SoftwarePlan?,
@@ -86,7 +87,7 @@ struct HomePlan: Sendable {
         }
     }
 
-    /// The words as each member of a small array gets them; `nil` if that is not known here.
+    /// Expands the placeholders in `words` for each array member; `nil` unless the array is small.
     private static func filling(_ words: [String], for spec: SpecView) -> [String]? {
         guard !words.isEmpty,
             let indices = spec.array.flatMap({ try? IndexRanges($0.indices).indices }),
@@ -106,7 +107,7 @@ struct HomePlan: Sendable {
         }
     }
 
-    /// Names each model the first time that it goes with this project.
+    /// A notice that lists the models that are sent with this project for the first time.
     var modelNotice: String? {
         let new = Memo.advice.add(models.map { project.key(for: $0.path) })
         return models.filter { new.contains(project.key(for: $0.path)) }.map { $0.names[0] }

@@ -5,16 +5,17 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// This machine's record of which paths in the home each submission has named.
+/// This machine's record of the home-folder paths that the user gave for each submission.
 ///
-/// Only this record lets a download write outside the project: a task's spec comes from the cluster.
+/// Only this record lets a download write outside the project; a task's spec comes from the
+/// cluster, and is not trusted.
 package struct HomeRecords {
     /// The most submissions that are remembered; the least recently used go first.
     static let countMax = 10_000
 
     private let folder: String
 
-    /// `nil` without a home.
+    /// Locates the records; `nil` if the user has no home folder.
     package init?(_ variables: [String: String] = ProcessInfo.processInfo.environment) {
         guard let base = LocalPath.base("XDG_STATE_HOME", or: ".local/state", variables) else {
             return nil
@@ -22,7 +23,7 @@ package struct HomeRecords {
         folder = "\(base)/magpie"
     }
 
-    /// The paths that a task, its array or its schedule has named.
+    /// The home paths recorded for a task, or for its array or schedule.
     func paths(of task: TaskView) -> [HomePath] {
         for case let file? in [task.id, task.schedule].map({ $0.flatMap(file(of:)) }) {
             guard let text = Files.text(file) else { continue }
@@ -41,7 +42,7 @@ package struct HomeRecords {
         guard let file = file(of: id), !paths.isEmpty else { return true }
         let parent = LocalPath(file).parent.path
         try? Files.makeDirectory(parent)
-        // Listing thousands of records would slow down every run.
+        // Prune old records in only 1% of runs, since listing thousands of them is slow.
         if Int.random(in: 0..<100) == 0 {
             let files = Files.names(in: parent).map {
                 (Files.written("\(parent)/\($0)")?.milliseconds ?? 0, $0)
@@ -54,15 +55,15 @@ package struct HomeRecords {
             != nil
     }
 
-    /// Lets a retry write where its original may.
+    /// Copies a task's record to its retry, whose downloads may then write the same home paths.
     package func copy(of task: TaskView, for retry: String) { record(paths(of: task), for: retry) }
 
-    /// The generation of a project's lasting cache; `isCleared` begins a new one.
+    /// The version number of the project's persistent `~/.cache` on nodes; `isCleared` raises it.
     func cacheGeneration(of project: Project, isCleared: Bool) -> UInt32 {
         let file = "\(folder)/caches/\(project.key(for: "cache"))"
         let known = Files.text(file).flatMap { UInt32($0) } ?? 0
         guard isCleared else { return known }
-        // The time also outranks the generations of the user's other machines.
+        // Use the current time, to also exceed the numbers chosen on the user's other machines.
         let next = max(UInt32(clamping: UInt64(known) + 1), UInt32(clamping: time(nil)))
         try? Files.makeDirectory("\(folder)/caches")
         try? Files.write(text: "\(next)", to: file)

@@ -6,22 +6,22 @@ import Model
 
 /// Where a download puts the files that a task wrote in its home.
 struct HomeTargets: Sendable {
-    /// The paths that this machine's user has named for the task.
+    /// The home paths that were recorded on this machine when the task was submitted.
     let paths: [HomePath]
-    /// Whether the files are copied as the folder `.magpie-home` instead, as to a destination of their own.
+    /// Whether the files go into `.magpie-home` in the destination, instead of the user's home.
     var staysInside = false
 
-    /// What of a tree belongs outside the project.
+    /// The entries of a result tree that belong in the user's home, outside the project.
     struct Found {
-        /// The named paths that the tree has, and that still lead where they did.
+        /// The recorded home paths that occur in the tree, unless a symlink now redirects them.
         var paths: [HomePath] = []
-        /// A file that has no place, as the task named it.
+        /// The first file that is outside all usable recorded paths, written with `~`.
         var stranded: String?
     }
 
-    /// Sorts a tree's entries in the task's home; blocks.
+    /// Matches the tree's entries from the task's home against the recorded paths; blocks.
     func find(in manifest: TreeManifest, from source: some BlobSource) throws -> Found {
-        // A link on the way may be one that a task has sent home since.
+        // Skip paths that now pass through a symlink, which a task's download may have planted.
         let usable = paths.filter {
             LocalPath($0.real).parent.destination == LocalPath($0.real).parent.path
         }

@@ -5,28 +5,29 @@ import OperatingSystem
 
 /// What the client knows about where common tools keep things.
 enum KnownTools {
-    /// A folder of downloaded models, whose entries a run sends by name.
+    /// A tool's cache of downloaded models; a run uploads those that its command or code mentions.
     struct ModelStore {
-        /// Its usual path below `~/.cache`, where the task finds the entries.
+        /// The cache's default path below `~/.cache`, where the task finds the models.
         let usual: String
-        /// The variables that move it, the strongest first, each with the rest of the path.
+        /// The variables that relocate the cache, by precedence, each with a subpath to append.
         let variables: KeyValuePairs<String, String>
-        /// The names by which code asks for an entry; none for what is no model, such as a token.
+        /// The names by which code refers to a cache entry; empty for non-models, such as tokens.
         let names: @Sendable (String) -> [String]
     }
 
-    /// A program that only starts the real one, from folders of its own.
+    /// A shim program that starts the real program from the shim's own toolchain folders.
     struct Launcher {
-        /// The file name of its real path.
+        /// The launcher's file name, after resolving symlinks.
         let program: String
-        /// Each folder's variable that moves it, its usual name in the home, and the entries to send.
+        /// For each folder: the variable that relocates it, its default in the home, and what to
+        /// upload.
         ///
-        /// Logins stay, such as `credentials.toml`.
+        /// Credentials, such as `credentials.toml`, are not uploaded.
         let folders: [(variable: String, usual: String, entries: [String])]
     }
 
     static let modelStores = [
-        // `models--ORG--NAME`; libraries add a usual organisation to a bare name.
+        // Entries are `models--ORG--NAME`. Match NAME alone too: libraries add a default ORG.
         ModelStore(
             usual: "huggingface/hub",
             variables: [
@@ -38,14 +39,14 @@ enum KnownTools {
             guard ["models", "datasets"].contains(fields.first), fields.count > 1 else { return [] }
             return [fields.dropFirst().joined(separator: "/"), fields[fields.count - 1]]
         },
-        // `resnet18-f37072fd.pth`
+        // Entries are named like `resnet18-f37072fd.pth`.
         ModelStore(
             usual: "torch/hub/checkpoints",
             variables: ["TORCH_HOME": "hub/checkpoints", "XDG_CACHE_HOME": "torch/hub/checkpoints"]
         ) { entry in
             [entry, String(entry.prefix { $0 != "-" && $0 != "." })]
         },
-        // `OWNER_REPOSITORY_BRANCH`
+        // Entries are named `OWNER_REPOSITORY_BRANCH`.
         ModelStore(
             usual: "torch/hub", variables: ["TORCH_HOME": "hub", "XDG_CACHE_HOME": "torch/hub"]
         ) { entry in
@@ -55,7 +56,7 @@ enum KnownTools {
         },
     ]
 
-    /// The launchers that need a table; pyenv's and nvm's programs, and pixi's tasks, have rules of their own.
+    /// The known launchers; pyenv, nvm and pixi are not listed, since separate code handles them.
     static let launchers = [
         Launcher(
             program: "rustup",
@@ -74,12 +75,12 @@ enum KnownTools {
             ]),
     ]
 
-    /// By Python package, the folder in the home where it stages results that its run folder refers to.
+    /// Maps a Python package to the home subfolder where it stages files that its outputs refer to.
     static let stagingFolders = ["wandb": ".local/share/wandb/artifacts/staging"]
 
-    /// The folders in which tools keep one run, and which they name by counting or by the time.
+    /// The per-run output folders that tools name with a counter or a timestamp.
     ///
-    /// Each is a pattern for the end of the folder's path, and a file that must be in it, if any.
+    /// Each has a pattern for the end of the folder's path, and optionally a file it must contain.
     static let runFolders: [(pattern: String, marker: String?)] = [
         (#"version_\d+"#, nil),  // Lightning
         (#"(outputs|multirun)/\d{4}-\d\d-\d\d/\d\d-\d\d-\d\d"#, nil),  // Hydra
@@ -87,7 +88,7 @@ enum KnownTools {
         (#"\d+"#, "run.json"),  // Sacred
     ]
 
-    /// The launcher behind a program, which may be a link to it or a copy of it.
+    /// The known launcher that `program` is a symlink to or a copy of, if any.
     static func launcher(behind program: String) -> Launcher? {
         let path = LocalPath(program)
         return launchers.first { launcher in

@@ -2,14 +2,14 @@ import Console
 import ControlAPI
 import Model
 
-/// The user's home folder, which `HOME` may name through a link.
+/// The user's home folder; the path in `HOME` may reach it through a symlink.
 package struct UserHome: Sendable {
-    /// Its real path.
+    /// The home folder's path with symlinks resolved.
     let real: String
-    /// The path in `HOME`, if that differs.
+    /// The path in `HOME`, if it differs from the resolved path.
     let link: String?
 
-    /// `nil` if `HOME` names no folder that a task could have.
+    /// Reads `HOME`; `nil` if it is not a folder that could serve as a task's home.
     package init?(_ variables: [String: String]) {
         guard let named = variables["HOME"], named.isAbsolutePath,
             let real = LocalPath(named).resolved,
@@ -19,7 +19,8 @@ package struct UserHome: Sendable {
         link = LocalPath(named).normalized == real ? nil : LocalPath(named).normalized
     }
 
-    /// The paths in the home that a word has inside, as `-I/home/me/inc` and lists do; otherwise the word.
+    /// Extracts home paths embedded in a word, like `-I/home/me/inc` or a list; else returns the
+    /// word.
     func pieces(of word: String) -> [String] {
         let starts = [link, real, "$HOME", "${HOME}"].compactMap { $0 }
         let text = VisiblePaths.path(in: word)
@@ -27,16 +28,16 @@ package struct UserHome: Sendable {
             LocalPath(text).type == nil
         else { return [word] }
         return text.split { $0.isWhitespace || ",=\"'".contains($0) }.map { piece in
-            // An option of one letter, as in `-I` or `-o`.
+            // Strip a one-letter option, such as `-I` or `-o`, from the front of a path.
             String(
                 piece.first == "-" && name(of: String(piece.dropFirst(2))) != nil
                     ? piece.dropFirst(2) : piece)
         }
     }
 
-    /// The part of a path that follows the home, as it is written; `nil` for any other path.
+    /// `path` relative to the home folder, without resolving it; `nil` if it is outside the home.
     ///
-    /// `~/` and `$HOME/` count too, since a program or its shell may expand them.
+    /// `~/` and `$HOME/` are recognized too, since a program or its shell may expand them.
     package func name(of path: String) -> String? {
         let starts = [link, real, "~", "$HOME", "${HOME}"].compactMap { $0 }
         return starts.first { path.hasPrefix("\($0)/") }.map {

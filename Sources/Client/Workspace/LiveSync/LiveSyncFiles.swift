@@ -50,7 +50,7 @@ final class LiveSyncFiles: @unchecked Sendable {
 
     /// Resets the sync history if an attempt resumed from a checkpoint older than the synced files.
     ///
-    /// That attempt lacks their changes, so they then count as the user's own.
+    /// The attempt lacks the newer changes, so the synced files are then protected like user edits.
     func heedAttempts(of view: TaskView) {
         guard let latest = view.attempts.last(where: { $0.began != nil }), latest.token != attempt
         else { return }
@@ -97,7 +97,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         }
         options.history = history
         options.note = { [note = options.note] in
-            // Report untouched folders only in the last merge, since all find the same.
+            // Every merge skips the same folders, so report them only in the last merge.
             if case .untouched = $0, !view.isTerminal { return }
             note($0)
         }

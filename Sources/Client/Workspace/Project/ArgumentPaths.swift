@@ -8,17 +8,17 @@ struct ArgumentPaths: Sendable {
     let visible: VisiblePaths
     let plan: UploadPlan
     let home: String?
-    /// Whether the task has a `~/.cache` that lasts, so that writing there loses nothing.
+    /// Whether the task's `~/.cache` is persistent, so that files written there are not lost.
     let hasCache: Bool
     /// The values of the user's variables and of `--grid`.
     let values: [String]
-    /// The home, if paths in it can be part of the run.
+    /// The user's home folder, if paths in it can be uploaded and copied back.
     let userHome: UserHome?
-    /// Whether the task may get files from earlier steps.
+    /// Whether the task may get files from tasks that it depends on.
     var hasParents = false
 
     private static let shownMax = 3
-    /// The most `parts` of a command that are checked.
+    /// The most possible paths in a command that are checked.
     private static let partCountMax = 10_000
 
     /// The possible paths in a command: arguments, option values, and words of inline scripts.
@@ -29,7 +29,7 @@ struct ArgumentPaths: Sendable {
             else {
                 return [word.isAbsolutePath ? word : word.keyAndValue?.value ?? word]
             }
-            // After a `cd`, relative paths start elsewhere.
+            // Split an inline script; if it has a `cd`, skip `..` paths, whose base is unknown.
             let words = word.replacing("HOME\"/", with: "HOME/").split {
                 $0.isWhitespace || "\"';|&<>()=,".contains($0)
             }.map(
@@ -147,7 +147,7 @@ struct ArgumentPaths: Sendable {
         return (loss + "to send it, write only its name, and add: \(option)", option, "./\(name)")
     }
 
-    /// Warns of an output in an installed folder in the home, which goes only one way.
+    /// Warns of an output path in an installed folder in the home, which is never copied back.
     private func cure(forInstalled path: String) -> Cure? {
         guard userHome?.name(of: path)?.contains("{") == false, path.isAbsolutePath,
             LocalPath(path).type == nil,

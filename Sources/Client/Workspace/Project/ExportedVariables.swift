@@ -96,7 +96,7 @@ struct ExportedVariables: Sendable {
             }
     }
 
-    /// The variables that the user probably set by hand: the shell started without them.
+    /// The variables that the user probably set by hand, since the shell did not start with them.
     func typedSettings(isMentioned: (String) -> Bool) -> [String] {
         let inherited = Set((Files.read("/proc/\(getppid())/environ") ?? []).split(separator: 0))
         let new = settings.filter {

@@ -4,7 +4,8 @@ import FileTrees
 import Foundation
 import Model
 
-/// A folder with a `magpie.toml`, in which a run behaves as in the shell (`Docs/Internals/Decisions/0108`).
+/// A folder with a `magpie.toml`, in which tasks behave like commands run in the local shell
+/// (`Docs/Internals/Decisions/0108`).
 package struct Project: Sendable {
     /// The real path of the project's root, which becomes `/work`.
     package let top: String
@@ -111,7 +112,7 @@ package struct Project: Sendable {
         try preview(&spec, &files)
     }
 
-    /// Like `apply`, but needs no confirmations; for a request that is not submitted.
+    /// Applies the project's defaults to a dry run, in which outside paths need no confirmation.
     package func preview(_ spec: inout SpecView, _ files: inout FileOptions) throws {
         (files.here, files.project) = (true, self)
         let data = try DataPaths.resolve(
@@ -134,7 +135,7 @@ package struct Project: Sendable {
 
     // MARK: Confirmations
 
-    /// The outside paths in `magpie.toml` that the user has not confirmed for this checkout.
+    /// The paths in `magpie.toml` outside the project that the user has yet to confirm here.
     package var unconfirmedPaths: [String] {
         let local = (file.installed + file.uploads.map(\.path)).map { LocalPath($0).destination }
         let paths = local.filter { !$0.lies(in: top) } + (file.options["volume"] ?? [])

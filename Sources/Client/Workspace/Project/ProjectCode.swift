@@ -39,7 +39,7 @@ enum ProjectCode {
         return names.filter { strstr(text, $0) != nil }
     }
 
-    /// The project's code and settings, after those among the `named` files.
+    /// The text of the project's source and config files, starting with any that are in `named`.
     static func text(of project: Project, and named: [String] = []) -> String {
         let endings = endings + [".yml", ".toml"]
         let first = named.filter { word in

@@ -4,9 +4,9 @@ package import ControlAPI
 import FileTrees
 import Model
 
-/// Lets a project's task start from what its earlier steps wrote, as it would on a shared disk.
+/// Gives a project's task the files that its ancestor tasks wrote, as a shared disk would.
 ///
-/// A step is an ancestor that the same user submitted from this project.
+/// Here a step is a direct or indirect dependency that the same user submitted from this project.
 package struct Steps {
     private let project: Project
     private let plan: UploadPlan
@@ -19,26 +19,27 @@ package struct Steps {
     /// What to tell the user.
     package private(set) var notices: [String] = []
 
-    /// How many ancestors beyond the named parents are looked at.
+    /// The most indirect ancestors that are looked up, in addition to the direct parents.
     private static let ancestorsMax = 64
-    /// How many named parents are looked at; further ones only order.
+    /// The most direct parents that are looked up; the rest are awaited, but pass on no files.
     private static let parentsMax = 1_024
-    /// The most ignored paths that a fetched step gives one by one; past that, it gives all its files.
+    /// The most ignored paths taken singly from a downloaded ancestor; beyond it, all files are
+    /// taken.
     private static let missedPathsMax = 16
-    /// The most chunks of a step whose files are compared with local edits.
+    /// The most chunks that an ancestor array may have for its files to be checked for local edits.
     private static let comparedChunksMax = 1_000
 
-    /// Looks nothing up yet.
+    /// Creates the resolver, without contacting the node.
     package init(in project: Project, beside plan: UploadPlan, _ api: BlobAPI) {
         (self.project, self.plan, self.api) = (project, plan, api)
     }
 
-    /// The ledger's record that all results of a task have come to a folder.
+    /// The `FileOrigins` entry recording that all of a task's results were merged into `folder`.
     static func mergeFact(of task: String, in folder: String) -> String {
         "merged \(task) \(folder)"
     }
 
-    /// Adds the uploads from the steps that `given` names, and from their ancestors, oldest first.
+    /// Adds `--upload-from` dependencies on the `given` parents and their ancestors, oldest first.
     package mutating func expand(_ given: [DependencyView]) async throws -> [DependencyView] {
         let named = given.filter { $0.upload != nil || $0.condition == nil }
         guard !named.isEmpty else { return given }
@@ -47,7 +48,8 @@ package struct Steps {
         var implied = try await ancestry(of: named).filter { wanted in
             !explicit.contains { $0.task == wanted.task && ($0.upload == "" || $0 == wanted) }
         }
-        // A merged step comes again after one that is not, whose older files would hide its own.
+        // Skip ancestors that are already downloaded, unless an older one is not: its files would
+        // overwrite theirs in the task.
         let oldest = (implied + explicit).map(\.task).filter { !isMerged($0) }.min()
         let fetched = implied.filter { step in oldest.map { step.task < $0 } ?? true }
         implied = implied.dropFirst(fetched.count).filter { hasFiles($0.task) }
@@ -71,7 +73,7 @@ package struct Steps {
         } + uploads
     }
 
-    /// The uploads that give all steps behind some dependencies, sorted by age.
+    /// `--upload-from` dependencies on the `named` tasks and their ancestors, oldest first.
     private mutating func ancestry(of named: [DependencyView]) async throws -> [DependencyView] {
         var wanted: Set<DependencyView> = []
         var (due, skipped) = (Self.uploads(for: named)[...], Set<String>())
@@ -113,7 +115,8 @@ package struct Steps {
             .sorted { ($0.task, $0.upload ?? "") < ($1.task, $1.upload ?? "") }
     }
 
-    /// A task's uploads, and one of all files for each other parent that must complete.
+    /// The `--upload-from` dependencies, plus one for all files of each other parent that must
+    /// succeed.
     private static func uploads(for dependencies: [DependencyView]) -> [DependencyView] {
         let uploading = Set(dependencies.filter { $0.upload != nil }.map(\.task))
         return dependencies.compactMap {
@@ -134,7 +137,7 @@ package struct Steps {
         origins.knows(Self.mergeFact(of: id, in: project.top))
     }
 
-    /// Whether a step has files or may get some; names one whose files are gone.
+    /// Whether an ancestor task has or may yet produce files; adds a notice if they are lost.
     private mutating func hasFiles(_ id: String) -> Bool {
         guard let task = known[id] ?? nil else { return false }
         guard task.allOutputs.contains(where: { $0.lost == true }) else {
@@ -151,9 +154,10 @@ package struct Steps {
         (known[id] ?? nil)?.name.map { "\($0) (\(id.suffix(12)))" } ?? "task \(id.suffix(12))"
     }
 
-    /// The uploads for the files of fetched steps that are here but are not sent, as ignored ones.
+    /// Dependencies that supply downloaded ancestors' files which the upload omits, such as ignored
+    /// ones.
     ///
-    /// Also names the files that another run has replaced since.
+    /// Also adds a notice about files that another run has since overwritten.
     private mutating func missedParts(of fetched: [DependencyView], before later: [DependencyView])
         async -> [DependencyView]
     {
@@ -167,7 +171,7 @@ package struct Steps {
             for (path, made) in await written(by: step).sorted(by: { $0.key < $1.key })
             where seen.insert(path).inserted {
                 guard let time = origins.downloadTime(of: path, in: project.top) else { continue }
-                // A download keeps the mtime, or gives an earlier one.
+                // Downloads never raise an mtime, so a later one means another run's file.
                 if time > made { others.append(path) } else { own.append(path) }
             }
             let unsent = plan.unsentTops(of: own)
@@ -186,7 +190,7 @@ package struct Steps {
         return parts
     }
 
-    /// The files that a step has written so far, each with its latest mtime.
+    /// The files that an ancestor task has written so far, each with its latest mtime.
     private mutating func written(by upload: DependencyView) async -> [TreePath: Int64] {
         if let files = writtenFiles[upload] { return files }
         guard let task = known[upload.task] ?? nil,
@@ -219,7 +223,7 @@ package struct Steps {
         return writtenFiles[upload] ?? [:]
     }
 
-    /// Names the files that the user has edited since a step was submitted, and that it has written too.
+    /// Warns of local edits, made since an ancestor was submitted, that its outputs will override.
     private mutating func noteHiddenEdits(by upload: DependencyView) async {
         guard let task = known[upload.task] ?? nil,
             let since = MergeOptions.submissionTime(of: task.id)
@@ -237,10 +241,10 @@ package struct Steps {
 }
 
 extension SpecView {
-    /// Whether a project's task started from more than what was sent.
+    /// Whether a project's task started with files from parent tasks, besides its own upload.
     var hasSteps: Bool { atHome == true && dependencies?.contains { $0.upload != nil } == true }
 
-    /// The parents all of whose files a project's task started from.
+    /// The IDs of the parents that passed all their files on to this project task.
     var wholeParents: [String] {
         atHome == true ? (dependencies ?? []).filter { $0.upload == "" }.map(\.task) : []
     }

@@ -26,7 +26,7 @@ struct VisiblePaths: Sendable {
         onlyBelow = spec.image == nil && spec.rootfs == nil ? nil : home
     }
 
-    /// Adds the paths in the home that are part of the run.
+    /// Marks the home paths that are sent with the task as visible.
     mutating func add(_ paths: HomePaths, in home: UserHome) {
         provided += paths.patterns.compactMap(home.name).flatMap { name in
             [home.real, home.link].compactMap { $0.map { "\($0)/\(name)" } }
@@ -41,7 +41,7 @@ struct VisiblePaths: Sendable {
         String(text.trimmingPrefix("sqlite:///").trimmingPrefix("file://").trimmingPrefix("file:"))
     }
 
-    /// The real path that a string names, if the task cannot see it.
+    /// Resolves `text` to a real local path if the task cannot see that path; otherwise `nil`.
     func missing(_ text: String) -> String? {
         let path = LocalPath(Self.path(in: text), in: project.folder)
         guard let first = path.names.first else { return nil }
@@ -51,7 +51,7 @@ struct VisiblePaths: Sendable {
                 || provided.contains(where: path.destination.lies)
             return isSeen ? nil : path.destination
         }
-        // A pattern or URL path also starts with a slash, so the top folder must exist.
+        // Require the first component to exist, since patterns and URL paths also start with `/`.
         guard LocalPath("/\(first)").type != nil, path.normalized != "/tmp",
             !(provided + [project.top]).contains(where: path.normalized.lies),
             onlyBelow.map(path.normalized.lies) != false,

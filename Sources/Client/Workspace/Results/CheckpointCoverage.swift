@@ -13,7 +13,7 @@ struct CheckpointCoverage {
     /// The folders with ignored files: outputs that the checkpoint lacks.
     private var ignoring: Set<ArraySlice<UInt8>> = []
 
-    /// Reads the trees only for `--checkpoint .`; blocks.
+    /// Computes the coverage; blocks to read the trees, which only `--checkpoint .` needs.
     init(
         of checkpoint: CheckpointView, outputs: [BlobDigest],
         sourceOf: (BlobDigest) -> any BlobSource

@@ -4,7 +4,7 @@ package import Model
 
 /// Formats messages about checkpoints.
 package enum CheckpointText {
-    /// Such as `2027-01-31 22:00:00 (3m ago)`; the age is by the node's clock, if known.
+    /// A checkpoint's time, as in `2027-01-31 22:00:00 (3m ago)`; the age prefers the node's clock.
     package static func time(of checkpoint: CheckpointView, now: WallTime) -> String {
         let time = WallTime(api: checkpoint.time) ?? now
         let age = checkpoint.ageSeconds.map { .seconds(min(max($0, 0), 1e9)) } ?? (now - time)

@@ -6,7 +6,7 @@ import Model
 
 /// Messages about files that remain in a node's folder and were not stored.
 extension KeptFilesView {
-    /// Where the files are or why they are gone, as text that follows "its files".
+    /// Where the files are or why they are gone, worded to complete the sentence "its files …".
     package var whereabouts: String {
         switch state {
         case _ where isThere: "are on \(node), \(UsageText.bytes(sizeBytes))"
@@ -62,7 +62,7 @@ extension TaskView {
         if let kept = outputs?.kept {
             return "; they \(kept.whereabouts)" + (kept.isThere ? hint : "")
         }
-        // Older nodes report no kept files, so guess; a task that filled the disk has none.
+        // Older nodes don't report kept folders, so guess; a task that filled the disk has none.
         return state == .complete || array != nil && results?.isAwaited == true ? hint : ""
     }
 }

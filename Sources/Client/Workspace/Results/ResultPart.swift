@@ -17,7 +17,7 @@ package struct ResultPart: Sendable {
     var files: TreeView?
     /// The tree that lists which inputs the task deleted or left unchanged.
     var marks: TreeView?
-    /// Why the writer's files are unavailable.
+    /// Why the part's files are unavailable.
     var loss: String?
     var omission = PathOmission()
     /// The outputs, if their node has not stored them; `files` is then a snapshot of its folder.
@@ -32,13 +32,13 @@ package struct ResultPart: Sendable {
     var absence: String?
     /// The number of the attempt that wrote the files, if that is known.
     var attempt: Int?
-    /// Whether the writer ran to its exit, so that a part without files means that it left none.
+    /// Whether the program ran until it exited, so that having no files means it wrote none.
     var hasExited = false
 
-    /// The rank, or the chunk's first index, which a retry of that member has too; 0 for a task.
+    /// Identifies the part across retries: its rank, its chunk's first index, or else 0.
     var writerKey: Int { share.flatMap { Int($0.indices.prefix(while: \.isNumber)) } ?? 0 }
 
-    /// Such as `rank 2`, `member 7` or `members 1-100`.
+    /// The part's name in messages, such as `rank 2`, `member 7` or `members 1-100`.
     var label: String {
         switch writer {
         case .task: "the task"

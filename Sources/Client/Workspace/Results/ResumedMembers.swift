@@ -10,7 +10,7 @@ package struct ResumedMembers {
     private var count = 0
     private var mayHaveCheckpoints = true
 
-    /// How many members are named; the others are counted.
+    /// The most array members that are listed individually; the rest are only counted.
     private static let shownMax = 3
 
     /// Creates a finder for the array, with no findings yet.

@@ -3,7 +3,7 @@ import Console
 import ControlAPI
 import Model
 
-/// The chunks with a retried array's outputs: those of earlier runs, then the retry's.
+/// The chunks that hold a retried array's outputs: the earlier arrays' chunks, then the retry's.
 struct RetryChunks: Sendable {
     /// The chunks that have files or have lost them, in the order in which they are merged.
     private(set) var chunks: [ChunkView] = []
@@ -41,7 +41,7 @@ struct RetryChunks: Sendable {
             .sorted { $0.number < $1.number }
     }
 
-    /// Maps the tree of each chunk whose failed members were retried to the retries' trees.
+    /// Maps a chunk's tree to the trees of the retries that reran its failed members.
     func replacements() throws -> [BlobDigest: [BlobDigest]] {
         let files = try chunks.compactMap { chunk -> ChunkFiles? in
             guard let tree = try chunk.outputs?.files?.tree().digest else { return nil }

@@ -4,9 +4,10 @@ package import ControlAPI
 package import FileTrees
 import Model
 
-/// Finds files that an earlier attempt wrote outside the checkpoint, and the outputs lack.
+/// Finds files missing from the outputs because an earlier attempt wrote them outside the
+/// checkpoint.
 ///
-/// A resumed attempt gets only the checkpoint, and does not write them again.
+/// A resumed attempt gets only the checkpoint, and does not write those files again.
 package struct StoppedAttempts: Sendable {
     /// The files of one attempt that the outputs lack.
     package struct Finding: Equatable, Sendable {

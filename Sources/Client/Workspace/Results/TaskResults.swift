@@ -13,7 +13,7 @@ struct TaskResults {
         var path = ""
         var checkpoint: String?
         var attempt, rank: Int?
-        /// Whether the files that were sent are wanted instead of the results.
+        /// Whether the task's uploaded inputs are wanted instead of its results.
         var isInputs = false
         /// The `--download` patterns; set only for an attached run, which takes no snapshots.
         var runPatterns: [String]?
@@ -32,6 +32,8 @@ struct TaskResults {
     /// The checkpoint being copied, if it is the only part.
     private var checkpoint: CheckpointView?
 
+    /// Finds the parts of the task's results that `choice` selects.
+    ///
     /// - Throws: `ClientFailure` that says why the task has no files.
     init(of task: TaskView, _ choice: Choice, _ api: BlobAPI) async throws {
         (self.task, self.choice, self.api) = (task, choice, api)
@@ -201,10 +203,10 @@ struct TaskResults {
         return "was lost before its files were stored; run it again"
     }
 
-    /// For checkpoints that merge all ranks, copies their folders from the merged tree only.
+    /// If the checkpoint merges all ranks' files, takes its folders only from the merged tree.
     ///
     /// A rank's own folder may have stale or half-written files. Once the task has ended, rank 0's
-    /// outputs have the merged folder.
+    /// outputs contain the merged folder.
     private mutating func takeMergedFolders() async throws {
         guard let newest = task.checkpoint, task.setAside != nil, !task.lacksFinalCheckpoint,
             task.checkpointRemark?.cause != CheckpointRemark.Cause.rankZeroOnly.rawValue

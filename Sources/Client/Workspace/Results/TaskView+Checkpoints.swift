@@ -17,7 +17,7 @@ extension CheckpointView {
 }
 
 extension TaskView {
-    /// The checkpoints that `--from` can name, including those set aside from automatic resuming.
+    /// The checkpoints that `--from` accepts, including those excluded from automatic resuming.
     package var keptCheckpoints: [CheckpointView] {
         [checkpoint, previousCheckpoint].compactMap { $0 } + (setAside ?? [])
     }

@@ -85,7 +85,7 @@ enum Bytecode {
         guard let listing = cache.write(listing: files.flatMap { $0.bytes + [0] }) else {
             return "cannot write to the client's cache: \(errorText())"
         }
-        // No user site, no `.pth` files, and no writing to the environment.
+        // Ignore user site-packages and `.pth` files, and don't write to the environment.
         let words = [interpreter, "-I", "-S", "-B", "-c", script]
         let cores = "\(max(sysconf(Int32(_SC_NPROCESSORS_ONLN)), 1))"
         var variables: [String: String] = [:]

@@ -4,18 +4,19 @@ import OperatingSystem
 
 /// The software in the user's home that a project's command uses, besides environments.
 struct HomeSoftware {
-    /// The programs on `PATH` that are one file each.
+    /// The single-file programs that are found through `PATH`.
     private(set) var programs: [String] = []
     /// The install prefixes of programs that have several files, such as Node.js.
     private(set) var prefixes: [String] = []
     /// Configuration folders that affect results, and the folders of launchers such as rustup.
     private(set) var settings: [String] = []
-    /// The variables by which the user has moved a launcher's folders.
+    /// The user's variables that relocate the folders of a launcher such as rustup.
     private(set) var variables: [String: String] = [:]
     /// The user's `matplotlibrc`.
     private(set) var plotSettings: String?
 
-    /// Where `matplotlibrc` is mounted; before 0.6.0 sent folders were read-only, which matplotlib rejects.
+    /// Where `matplotlibrc` is mounted; matplotlib rejects a read-only config folder, which sent
+    /// folders were before 0.6.0.
     static let plotPlace = "/opt/magpie-matplotlib"
 
     /// Inspects the command's programs that `choice` does not already cover.

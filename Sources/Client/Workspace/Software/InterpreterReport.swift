@@ -104,7 +104,7 @@ struct InterpreterReport {
         } catch {
             throw InvalidInput("\(words[0]) does not start: \(error.cause)")
         }
-        // Start-up files may print anything.
+        // Skip unrecognized output, since the interpreter's start-up files may print anything.
         for record in run.output.split(separator: separator) {
             guard let (key, path) = String(validating: record, as: UTF8.self)?.keyAndValue,
                 let kind = Kind(rawValue: key), path.isAbsolutePath

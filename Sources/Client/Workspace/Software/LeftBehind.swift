@@ -6,7 +6,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Names the local file or variable that a failed task lacked, and the option that sends it.
+/// Tells the user which local file or variable a failed task lacked, and which option sends it.
 ///
 /// The item must exist locally, and appear in a "not found" error in the task's last output.
 package struct LeftBehind: Sendable {
@@ -18,7 +18,7 @@ package struct LeftBehind: Sendable {
     let hasFiles: Bool
     /// In a project, the variables that were sent or withheld.
     var exported: ExportedVariables?
-    /// The option that makes a path in the home part of the run, if it can be.
+    /// Returns the option that would send a path in the user's home with the task, if any.
     var homeOption: @Sendable (String) -> String? = { _ in nil }
 
     /// A shell's exit code for an unknown command.
@@ -31,7 +31,7 @@ package struct LeftBehind: Sendable {
 
     /// Prints the hint for a task that has ended, or for an array's first failed member.
     ///
-    /// - Returns: Whether it has named a cure, so that the failure needs no other hint.
+    /// - Returns: Whether a fix was suggested, so that the failure needs no other hint.
     package func show(for task: TaskView, sentAs spec: SpecView, _ connection: Connection) async
         -> Bool
     {
@@ -113,7 +113,7 @@ package struct LeftBehind: Sendable {
         return searchedFolder(in: output, since: nanoseconds)
     }
 
-    /// A folder in the home that an error lists on a line of its own, as NLTK does with those it has searched.
+    /// The hint for a home subfolder that an error lists alone on a line, as NLTK's errors do.
     private func searchedFolder(in output: String, since start: Int64) -> (
         text: String, option: String?
     )? {
@@ -220,7 +220,7 @@ package struct LeftBehind: Sendable {
             let names = LocalPath(LocalPath(path).below(top)).namesInsideFolder ?? []
             let ways = names.indices.map { names[...$0].joined(separator: "/") }
             guard var first = ways.first(where: plan.lacks) else { return nil }
-            // Name the excluded folder itself, which the task has only as an empty one.
+            // If the parent folder is excluded, suggest that folder: it is empty in the task.
             if let above = try? TreePath(first).parent, plan.project != nil,
                 plan.exclusions[above] != nil
             {
@@ -238,7 +238,7 @@ package struct LeftBehind: Sendable {
         {
             return (Shell.quoted(path), option)
         }
-        // Skip links from /usr, which the node reports. A program in /opt needs its package.
+        // Skip symlinks from /usr into /opt, which the node reports. For /opt/X/bin, send /opt/X.
         if real.lies(in: "/opt"), path.lies(in: "/usr") { return nil }
         if wanted.lies(in: "/opt"), LocalPath(wanted).names.count > 2,
             LocalPath(wanted).name == "bin"
@@ -263,7 +263,7 @@ package struct LeftBehind: Sendable {
         return run?.code == 0
     }
 
-    /// The cached model that a failed download asked for; the libraries do not print the path they tried.
+    /// The locally cached model that the task failed to download; such errors give no cache path.
     private func missedModel(in output: String) -> CachedModel? {
         let lower = output.lowercased()
         guard hasFiles,
@@ -275,7 +275,7 @@ package struct LeftBehind: Sendable {
                 plan.software?.sends($0) != true && !$0.lies(in: top)
             } == true
         }
-        // Some errors name no model; then only a cache with a single entry leaves no doubt.
+        // If the error mentions no model, guess only when the cache has a single entry.
         guard
             let model = unsent.first(where: { output.contains($0.names[0]) })
                 ?? (unsent.count == 1 && lower.contains("huggingface")

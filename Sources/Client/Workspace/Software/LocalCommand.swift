@@ -17,7 +17,7 @@ package struct LocalCommand {
 
     /// The words of each activation command, and the paths of sourced `conda.sh` files.
     private(set) var activationWords: [String] = []
-    /// All words that were looked up.
+    /// The words of the command and its scripts that were already looked up as programs.
     private(set) var seen: Set<String> = []
 
     /// The longest `#!` line that Linux reads.
@@ -34,12 +34,12 @@ package struct LocalCommand {
         "xargs", "parallel", "xvfb-run",
     ]
 
-    /// Programs that may start anything, whatever their arguments say.
+    /// Programs that may start other programs which their arguments do not mention.
     private static let interpreters = shells.union([
         "make", "find", "perl", "Rscript", "ruby", "node", "julia",
     ])
 
-    /// Follows a command from the absolute `folder`.
+    /// Finds the programs that `command` would start when run in the absolute `folder`.
     init(_ command: [String], in folder: String, searchPath: [String], home: String? = nil) {
         follow(command, in: folder, searchPath: searchPath)
         var pending = Self.wordsToRun(by: programs, command, in: folder)[...]
@@ -58,7 +58,7 @@ package struct LocalCommand {
                 continue
             }
             if word.hasSuffix("/etc/profile.d/conda.sh") { activationWords.append(word) }
-            // A script that activates an environment, or puts it on its PATH, runs its Python.
+            // If a script activates an environment or adds it to PATH, assume it runs that Python.
             let bin = word.hasSuffix("/bin/activate") ? String(word.dropLast(9)) : word
             let name = bin.hasSuffix("/bin") ? "\(bin)/python" : word
             let words = name == "uv" && pending.first == "run" ? [name, "run"] : [name]

@@ -4,7 +4,7 @@ import OperatingSystem
 
 /// A command such as `poetry run python train.py`, whose first words only activate an environment.
 ///
-/// The tool would not find the environment on a node, so the client runs it locally.
+/// The tool would not find the environment on a node, so the client does the activation locally.
 struct ProjectRunner {
     /// The command without the tool's prefix.
     let command: [String]
@@ -60,7 +60,7 @@ struct ProjectRunner {
             Self.isTask(words[start], of: tool, shell)
         {
             (command, task, notice) = (["pixi"] + words.dropFirst(), (tool, environment), nil)
-            // The run above has installed the environment, and the node may have no network.
+            // Keep pixi from installing: it already did so here, and the node may have no network.
             settings = ["PIXI_FROZEN=true", "PIXI_NO_INSTALL=true"]
             return
         }

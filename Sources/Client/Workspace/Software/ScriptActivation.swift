@@ -10,7 +10,7 @@ struct ScriptActivation {
     /// The variables that locate conda or micromamba.
     private(set) var variables: [String: String] = [:]
 
-    /// `nil` if the command activates nothing, or nothing that this machine has.
+    /// Finds the environments that the command activates; `nil` if this machine has none of them.
     init?(in command: LocalCommand, from folder: String, variables shell: [String: String]) {
         let (words, home) = (command.activationWords, shell["HOME"] ?? "")
         guard command.deadActivation != nil, !words.contains("poetry"), !words.contains("pixi")
@@ -37,7 +37,7 @@ struct ScriptActivation {
             return (word.contains("/") ? [path] : stores.map { "\($0)/envs/\(word)" })
                 .compactMap(PythonEnvironment.init(at:)).first { $0.kind == .conda }
         }
-        // The script may hold the environment's name in a variable.
+        // If no activation names an environment, try other words: the name may be in a variable.
         let named =
             words.compactMap(environment).nonEmpty
             ?? (command.seen.sorted() + words.compactMap { shell[$0] }).compactMap(environment)

@@ -13,7 +13,7 @@ enum SharedLibraries {
                 running: ["/usr/bin/ldd"] + programs,
                 environment: variables.filter { $0.key == "LD_LIBRARY_PATH" })
         else { return [] }
-        // "libz.so.1 => /lib/libz.so.1 (0x00007f5c)"
+        // Parse `ldd` lines such as "libz.so.1 => /lib/libz.so.1 (0x00007f5c)".
         return String(decoding: run.output, as: UTF8.self).split(separator: "\n").compactMap {
             guard let start = $0.firstRange(of: " => /"), let end = $0.ranges(of: " (0x").last,
                 start.upperBound <= end.lowerBound

@@ -74,7 +74,7 @@ struct ShellVariables: Sendable {
         }.map { "\($0.key)=\($0.value)" }.sorted()
     }
 
-    /// Whether a locale is installed here; others have no effect.
+    /// Whether a locale is installed on this machine; setting a missing one has no effect.
     private static func isLocale(_ name: String) -> Bool {
         guard let locale = newlocale(1 << LC_CTYPE, name, nil) else { return false }
         freelocale(locale)

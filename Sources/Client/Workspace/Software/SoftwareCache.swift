@@ -32,7 +32,7 @@ final class SoftwareCache: Sendable {
     /// The folder of `.pyc` files.
     var bytecodePath: String { "\(path)/bytecode" }
 
-    /// The tree that was sent when the folder had this fingerprint.
+    /// The tree last uploaded for this folder, if the folder still has the same `fingerprint`.
     func record(for fingerprint: BlobDigest?) -> Record? {
         let lines = LocalPath("\(path)/tree").lines
         guard lines.count >= 4, lines[0] == fingerprint?.description,

@@ -45,9 +45,9 @@ package struct SoftwareChoice {
     /// The maximum number of programs passed to `ldd`.
     private static let binaryCountMax = 16
 
-    /// Chooses for a run in the absolute `folder`, from a shell with these variables.
+    /// Chooses the folders for a run in the absolute `folder`, given the shell's `variables`.
     ///
-    /// - Throws: `ClientFailure` if a flag names nothing.
+    /// - Throws: `ClientFailure` if a flag refers to something that does not exist.
     package init(
         _ files: FileOptions, for spec: SpecView, in folder: String, variables: [String: String],
         tool: String? = nil
@@ -61,7 +61,7 @@ package struct SoftwareChoice {
         uploads = sources.map { "\(TaskFiles.directory)/\($0.destination)" }
         volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
             .map { LocalPath($0).normalized }
-        // With an image, the command is one of the image's programs.
+        // With an image, the command comes from the image, so the local PATH is normally ignored.
         let hasOwnRoot = spec.image != nil || spec.rootfs != nil
         let searchPath = variables["PATH"]?.fields(separatedBy: ":") ?? []
         let commandPath = hasOwnRoot && !files.withEnv ? [] : searchPath
@@ -92,7 +92,7 @@ package struct SoftwareChoice {
             binaries += fromHome?.programs.prefix(Self.binaryCountMax) ?? []
         }
         if folders.contains(where: { PythonEnvironment(at: $0) != nil }) {
-            // Send uv with a uv.lock too: a Makefile or script may call it.
+            // Also send uv if the folder has a uv.lock, since a Makefile or script may call uv.
             let isLocked = files.withEnv && LocalPath("uv.lock", in: folder).type != nil
             uv = command.uv
             if uv == nil, isLocked {

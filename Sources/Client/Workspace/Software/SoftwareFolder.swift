@@ -2,7 +2,7 @@ import Console
 import ControlAPI
 import FileTrees
 
-/// A local folder that is sent as one tree, with all needed parts inside it.
+/// A local folder that is sent as one tree, which contains the files and subfolders a task needs.
 struct SoftwareFolder: Sendable {
     /// A local folder or file that a task needs.
     struct Part: Sendable {

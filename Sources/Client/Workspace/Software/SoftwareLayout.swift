@@ -11,7 +11,7 @@ struct SoftwareLayout {
     let project: String?
     /// The symlinks that the container needs: each one's real path, and its final target.
     private var passed: [String: String] = [:]
-    /// The real paths of the folders that are in `asidePlace`.
+    /// The real paths of the source folders that are mounted under `asidePlace` instead of `/work`.
     private var moved: [String] = []
 
     private static let asidePlace = "/opt/magpie-sources"
@@ -51,7 +51,7 @@ struct SoftwareLayout {
         return LocalPath("\(TaskFiles.directory)/\(LocalPath(path).below(project))").normalized
     }
 
-    /// Moves other sources out of `/work`, where pytest would collect their tests too.
+    /// Moves source folders outside the project out of `/work`, or pytest would run their tests.
     mutating func moveAside(sources: [String]) {
         guard project != nil else { return }
         moved = sources.filter { $0.lies(in: TaskFiles.directory) && !isInProject($0) }

@@ -55,7 +55,7 @@ struct SoftwareNeeds {
         for library in SharedLibraries.of(choice.binaries, variables: choice.variables) {
             add(file: library)
         }
-        // Link the unresolved paths too: scripts use the path their environment was created at.
+        // Also recreate symlinks to environments: their scripts hard-code the creation path.
         let logicalFolder = choice.variables["PWD"].flatMap { $0.isAbsolutePath ? $0 : nil }
         let names =
             choice.command.programs.map { LocalPath($0).parent.path }
@@ -195,7 +195,7 @@ struct SoftwareNeeds {
     private mutating func add(installation path: String, python: String?, without unused: [String])
     {
         guard let prefix = needed(path) else { return }
-        // From a home or project, which holds much else, send only `bin` and `lib`.
+        // If the prefix is the home or the project, send only its `bin` and `lib`.
         let isWide = [home, home.map { "\($0)/.local" }, layout.project].contains(prefix)
         for folder in isWide ? ["\(prefix)/bin", "\(prefix)/lib"] : [prefix] {
             guard let real = needed(folder), isNarrow(real) else { continue }

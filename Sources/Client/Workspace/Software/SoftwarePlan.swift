@@ -140,7 +140,7 @@ package struct SoftwarePlan: Sendable {
     private mutating func add(
         uv: String, for environment: String, _ needs: SoftwareNeeds, _ rules: IgnoreContext
     ) throws {
-        // The node may have no network, and changes to the environment would be discarded.
+        // Stop uv from syncing: the node may have no network, and changes would be discarded.
         variables += ["UV_NO_CACHE=1", "UV_NO_SYNC=1", "UV_PROJECT_ENVIRONMENT=\(environment)"]
         guard let real = LocalPath(uv).resolved,
             !software.searchPath.contains(where: { directory in
@@ -161,7 +161,7 @@ package struct SoftwarePlan: Sendable {
         software.searchPath.append(Self.uvPlace)
     }
 
-    /// A program's path in the container, keeping its symlink, by which Python finds its venv.
+    /// A program's path in the container, keeping its symlink, which Python needs to find a venv.
     private func place(ofProgram path: String) -> String? {
         guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
             folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })

@@ -5,19 +5,19 @@ import Model
 
 /// Sends the packer's blobs to a node while the packer goes on reading.
 ///
-/// Blobs that arrive during a `missing` request are batched into the next, and small blobs share a
-/// request. `put` blocks while the window is full, which bounds the memory. All state is guarded by
-/// `condition`.
+/// It first asks which blobs the node lacks; blobs that arrive meanwhile are batched into the next
+/// query. Small blobs share an upload request. `put` blocks while too many blobs are pending, which
+/// bounds the memory. All state is guarded by `condition`.
 final class BlobUploader: BlobSink, @unchecked Sendable {
     private typealias Blob = BlobBatch.Blob
 
     private static let windowSizeBytesMax = 16 << 20
     private static let windowCountMax = 4_096
-    /// Enough to keep the node's hashing, its disk and the link busy at once.
+    /// The most concurrent requests; enough to keep the node's CPU, disk and network busy.
     private static let requestsMax = 4
     /// The maximum total size of the blobs in one request, unless there is only one.
     private static let batchSizeBytesMax = 2 << 20
-    /// The bytes to buffer before a `missing` request, so a small upload needs only one.
+    /// The bytes buffered before asking which blobs the node lacks, so a small upload asks once.
     private static let askedSizeBytesMin = 128 << 10
 
     private let api: BlobAPI

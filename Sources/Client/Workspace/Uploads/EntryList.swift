@@ -32,7 +32,7 @@ package struct EntryList: Sendable {
         guard count > 0 else { throw invalid("the list is empty, so there is nothing to run") }
     }
 
-    /// The entry of a member; `nil` if there is none.
+    /// The entry of the array member at `index`; `nil` if there is none.
     package func entry(_ index: UInt32) throws -> ArraySlice<UInt8>? {
         (1...count).contains(Int(index)) ? try spool.record(at: Int(index) - 1) : nil
     }
@@ -45,7 +45,7 @@ package struct EntryList: Sendable {
     }
 
     private func readLines(_ file: Descriptor) throws {
-        // Accept UTF-16 only with a BOM: `find -print0` output looks like it.
+        // Accept UTF-16 only with a BOM, since `find -print0` output looks like UTF-16.
         var reader = TextLineReader(needsMark: true, lineSizeBytesMax: ArrayEntries.sizeBytesMax)
         var number = 0
         do {

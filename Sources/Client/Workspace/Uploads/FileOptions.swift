@@ -12,7 +12,7 @@ package struct FileOptions {
     /// The values of `--upload`, `--download` and `--with`.
     package var (upload, download, with) = ([String](), [String](), [String]())
 
-    /// The absolute paths that `--home-path` and `--checkpoint` name in the home.
+    /// The absolute paths in the user's home that were given to `--home-path` or `--checkpoint`.
     package var homePaths: [String] = []
     /// The flag `--follow`.
     package var follows = false

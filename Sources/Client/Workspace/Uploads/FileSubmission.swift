@@ -24,7 +24,7 @@ package struct FileSubmission {
     package private(set) var request: SubmitRequest
     private let wasSentInPlace: @Sendable (TreePath) -> Bool
     private var cache: UploadCache?
-    /// Why the program was not sent along.
+    /// Why the command's program file was not uploaded.
     private var omission: String?
     /// The node at which the latest upload began.
     private var uploadNode: String?
@@ -61,7 +61,7 @@ package struct FileSubmission {
             destination: destination)
     }
 
-    /// Whether files come back while the task runs, open ones too.
+    /// Whether `--follow` downloads files while the task runs, even those still being written.
     package var follows: Bool { files.follows }
 
     private var comparison: LocalComparison? {

@@ -44,7 +44,7 @@ struct LocalCheckpoints {
         if paths.contains(.root) { try checkWholeWork(sources) }
     }
 
-    /// Like `check` for `--checkpoint .`, where any downloaded file may be a member's state.
+    /// For an array with `--checkpoint .`, refuses uploads that may include a member's old state.
     private func checkWholeWork(_ sources: [PackSource]) throws {
         guard !downloads.isEmpty else {
             guard sources.contains(where: \.usesIgnoreRules) else { return }

@@ -16,7 +16,7 @@ package struct RunPlan {
     /// In a project, the exported variables that are sent or withheld.
     private(set) var variables: ExportedVariables?
     private var arguments: ArgumentPaths?
-    /// In a project, what goes from the home; `nil` if the cluster is too old for that.
+    /// What a project's run uploads from the user's home; `nil` if the cluster is too old for that.
     private var home: HomePlan?
     /// The notices to print.
     package private(set) var notices: [String] = []
@@ -45,7 +45,7 @@ package struct RunPlan {
         let hasOwnRoot = given.image != nil || given.rootfs != nil
         var (spec, shell, added, notices) = (given, variables, [String](), [String]())
         var (files, tool) = (options, String?.none)
-        // pyenv's shims choose their Python here, so they need the task's own setting.
+        // Apply the task's PYENV_VERSION locally, since pyenv's shims are resolved on this machine.
         let own = given.environment?.compactMap(\.keyAndValue).last { $0.key == "PYENV_VERSION" }
         if let own { shell[own.key] = own.value }
         let age = files.project == nil ? nil : try await cluster.homeRefusal()
@@ -105,7 +105,8 @@ package struct RunPlan {
             hasPython: hasOwnRoot || choice.python != nil, age: age, cluster)
     }
 
-    /// Adds what depends on the nodes; `age` says why a project's task cannot live at home.
+    /// Completes the plan with facts about the nodes; `age` says why they are too old for home
+    /// paths.
     private mutating func finish(
         _ files: FileOptions, given: SpecView, _ shell: [String: String], _ software: SoftwarePlan?,
         choosesVariables: Bool, hasPython: Bool, age: String?, _ cluster: ClusterFacts
@@ -145,7 +146,7 @@ package struct RunPlan {
         }
     }
 
-    /// Asks the node for the project's own path, the home and the cache, or says what the task will lack.
+    /// Sets the spec's project path, home paths and cache, or warns of what the task will lack.
     private mutating func settle(
         in project: Project, _ files: FileOptions, onNodes: [String], age: String?
     ) {
@@ -180,7 +181,7 @@ package struct RunPlan {
         return failure
     }
 
-    /// The values of the user's own variables, and of a grid.
+    /// The values of the variables that the user set, and those of `--grid`.
     private static func values(of spec: SpecView) -> [String] {
         (spec.environment ?? []).compactMap { $0.keyAndValue?.value }
             + (spec.grid ?? []).flatMap { $0.keyAndValue?.value.fields(separatedBy: ",") ?? [] }
@@ -198,7 +199,7 @@ package struct RunPlan {
         }
     }
 
-    /// Adds the variables that go with a project.
+    /// Adds the shell's exported variables that are sent with a project's task.
     private mutating func export(
         _ shell: [String: String], _ visible: VisiblePaths, given: SpecView
     ) {
@@ -224,7 +225,7 @@ package struct RunPlan {
             variables?.notices(in: $0, isMentioned: isMentioned)
         }
         let outside = arguments?.lines ?? []
-        // An old node explains each run whose paths are not sent, and not only the first.
+        // Show each notice once per project, but every time if an old cluster leaves paths unsent.
         let first = firstNotices.filter {
             home == nil && !outside.isEmpty
                 || !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
@@ -317,9 +318,9 @@ package struct RunPlan {
     }
 }
 
-/// What a plan may ask about the cluster; most runs need only the first answer.
+/// The lazy queries that a `RunPlan` makes about the cluster; most runs need only `homeRefusal`.
 package struct ClusterFacts {
-    /// Why the cluster cannot give a project's task its own paths and home.
+    /// Why the cluster cannot run a project's task at its local path, with a home; `nil` if it can.
     var homeRefusal: () async throws -> String? = { nil }
     /// Why the cluster cannot mount installed folders.
     var softwareRefusal: () async throws -> String? = { nil }
@@ -327,10 +328,10 @@ package struct ClusterFacts {
     /// The folders that all nodes have.
     var sharedFolders: () async -> [String] = { [] }
 
-    /// Assumes a current cluster, and asks no node.
+    /// Creates facts that assume an up-to-date cluster, without contacting a node.
     package init() {}
 
-    /// Asks a node.
+    /// Creates facts that are fetched from a node on demand.
     package init(_ api: BlobAPI) {
         (homeRefusal, softwareRefusal) = (api.homeRefusal, api.softwareRefusal)
         nodes = { (try? await api.connection.nodes()) ?? [] }

@@ -20,8 +20,10 @@ struct TreeUpload: Sendable {
     /// The delay before a second walk measures the total, so that quick uploads skip it.
     private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
 
-    /// An upload that reuses files is measured only once it has read this much, since the second
-    /// walk would double the cost of a small edit; each file counts as at least 4 KiB.
+    /// How much an incremental upload must read (counting at least 4 KiB per file) before its total
+    /// is measured.
+    ///
+    /// Measuring takes a second walk, which would double the cost of a small edit.
     private static let measuredSizeBytesMin: UInt64 = 8 << 20
 
     /// Above this much new data, a notice lists the project's largest folders.
@@ -53,7 +55,7 @@ struct TreeUpload: Sendable {
 
     /// Waits until as many nodes as `ack` requires store the tree.
     static func copy(_ tree: FileTree, ack: String?, _ api: BlobAPI) async throws {
-        // No total: the other nodes' missing bytes are unknown.
+        // The bar has no total, since it is unknown how many bytes the other nodes lack.
         let bar = ProgressBar("copying to other nodes")
         defer { bar.finish() }
         try await api.copy(tree.digest, ack: ack) { bar.update(doneBytes: $0) }

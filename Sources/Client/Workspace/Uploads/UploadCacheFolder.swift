@@ -41,9 +41,9 @@ package struct UploadCacheFolder {
         return UploadCache(path: "\(path)/\(Self.name(for: key))")
     }
 
-    /// The cache for a data set, with what an interrupted upload has read.
+    /// The upload cache for a data set, including the progress of an interrupted upload.
     ///
-    /// Such caches are large, so they have limits of their own.
+    /// Data set caches are large, so they have limits of their own.
     func dataCache(for source: PackSource) -> UploadCache {
         mkdir(dataPath, 0o700)
         prune(dataPath, sizeBytesMax: Self.dataSizeBytesMax)
@@ -57,7 +57,7 @@ package struct UploadCacheFolder {
         return SoftwareCache(at: "\(softwarePath)/\(Self.name(for: sources))")
     }
 
-    /// Records what was sent to a task, whose upload has just written this cache.
+    /// Saves the cache that a task's upload just wrote, as the record of what the task was sent.
     func record(_ cache: UploadCache, for task: String) {
         if let record = record(of: task) { cache.freeze(as: record) }
     }
@@ -72,7 +72,7 @@ package struct UploadCacheFolder {
         FileOrigins(upload: record(of: task), ledgerFolder: ledgerPath)
     }
 
-    /// Enforces the limits; the newest file always stays.
+    /// Deletes the oldest cache files beyond the limits; the newest file always stays.
     func prune() {
         prune(path)
         prune(sentPath)

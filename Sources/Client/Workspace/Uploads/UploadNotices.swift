@@ -6,7 +6,7 @@ import Model
 
 /// Warns of the files that an upload has omitted.
 struct UploadNotices: Sendable {
-    /// The task's folders other than its inputs; a link into them may work.
+    /// The task's folders other than its inputs; symlinks into them may be valid in the task.
     private let providedFolders: [[String]]
     /// The real paths of the installed folders that are sent.
     private let installed: [String]
@@ -14,7 +14,7 @@ struct UploadNotices: Sendable {
 
     private static let linkCountMax = 3
     private static let slowLook: Duration = .seconds(5)
-    /// With fewer entries, a slow upload has another cause than their number.
+    /// The fewest entries for which a slow upload is blamed on the number of files.
     private static let manyEntries: UInt64 = 1_000
     private static let systemFolders = [
         "/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc", "/dev", "/proc", "/sys",
@@ -35,7 +35,7 @@ struct UploadNotices: Sendable {
         return skips(in: result) + (line(about: links).map { [$0] } ?? [])
     }
 
-    /// Names data sets, once for a project, if it took long to find that few of its files have changed.
+    /// Suggests `client data put`, once per project, if scanning mostly unchanged files was slow.
     func advice(after result: PackResult, took time: Duration) -> String? {
         guard let project, time > Self.slowLook, result.tree.entryCount >= Self.manyEntries,
             result.reusedSizeBytes >= result.tree.sizeBytes / 100 * 99,
@@ -49,7 +49,7 @@ struct UploadNotices: Sendable {
             + "\(ProjectFile.name): data = [\"NAME:DIR\"]"
     }
 
-    /// A notice of unreadable files in a project; elsewhere of Git-ignored ones, once per folder.
+    /// A notice of skipped files: unreadable ones in a project, or else (once) Git-ignored ones.
     func line(about exclusions: [TreePath: Exclusion]) -> String? {
         let paths = exclusions.filter { $0.value == (project == nil ? .git : .unreadable) }.keys
             .sorted().map(\.description)

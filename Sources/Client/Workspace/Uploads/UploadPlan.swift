@@ -17,14 +17,14 @@ package struct UploadPlan: Sendable {
     /// The installed folders, which are trees of their own.
     let software: SoftwarePlan?
     let project: Project?
-    /// The places of installed folders and data sets in `/work`, where nothing is sent.
+    /// The mount points of installed folders and data sets in `/work`, which uploads skip.
     private let takenPaths: [TreePath]
     /// The local folder that stands for `/work`.
     private let top: String
     /// An environment that is not sent, though the command may need it.
     var omittedEnvironment: String?
     private(set) var notices: [String] = []
-    /// The paths in the home that are part of the run.
+    /// The paths in the user's home that are sent with the task and copied back.
     private(set) var homePaths: [HomePath] = []
 
     /// The folder for a program whose path is taken by another upload.
@@ -77,7 +77,7 @@ package struct UploadPlan: Sendable {
             if !sources.contains(source) { sources.append(source) }
         }
         for index in sources.indices { sources[index].omittedPaths = takenPaths }
-        // `cp` may have left such a folder in the project.
+        // Don't upload `.magpie-home`, which `client cp` may have left in the project.
         if project != nil { sources[0].omittedPaths.append(.taskHome) }
         sources = try RepositoryUpload.completing(sources + repositories())
         try checkpoints.check(sources)
@@ -105,10 +105,10 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// Makes paths in the home part of the run.
+    /// Adds paths in the user's home, which are sent with the task and copied back.
     mutating func add(_ paths: HomePaths, for spec: SpecView) throws {
         homePaths = paths.all
-        // A checkout's .git goes as the project's does, without logins.
+        // Send a Git checkout's .git without credentials, as is done for the project.
         var (own, repositories) = (paths.sources, [PackSource]())
         for (index, source) in own.enumerated() {
             own[index].omittedPaths = DataPaths.all(of: spec).map { LocalPath($0).destination }
@@ -161,7 +161,8 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// For each of some paths that is not sent, the highest folder that is not, or else the path itself.
+    /// For each of `paths` that is not uploaded, its outermost unsent folder, or else the path
+    /// itself.
     func unsentTops(of paths: [TreePath]) -> [TreePath] {
         var missing: Set<TreePath> = []
         for var path in paths
