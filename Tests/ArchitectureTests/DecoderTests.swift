@@ -97,6 +97,7 @@ import Testing
         "Daemon/StartRecord": "",
         "FileTrees/BlobBatch": "FileTrees.TreeBlob",
         "FileTrees/ManifestPage": "FileTrees.ManifestPage",
+        "FileTrees/SavedManifest": "FileTrees.TreeManifest",
         "FileTrees/StampFile": "FileTrees.StampFrame",
         "FileTrees/StampFrame": "FileTrees.StampFrame",
         "FileTrees/TreeManifest": "FileTrees.TreeManifest",

@@ -87,6 +87,21 @@ import TreeFixtures
         #expect(await fixture.blobs(in: "incoming").isEmpty)
     }
 
+    @Test func `the interrupted upload of a data set stays for a week, also after a restart`()
+        async throws
+    {
+        let sample = try SampleTree()
+        store.uploads.begin("pets")
+        try await fixture.send(sample)
+        let restarted = try await BlobStoreFixture(in: folder.path)
+        restarted.advance(by: .seconds(6 * 86_400))
+        await restarted.store.sweep()
+        #expect(await restarted.blobs(in: "incoming") == Set(sample.blobs.digests))
+        restarted.advance(by: .seconds(2 * 86_400))
+        await restarted.store.sweep()
+        #expect(await restarted.blobs(in: "incoming").isEmpty)
+    }
+
     @Test func `an abandoned upload is evicted to make room for an active one`() async throws {
         let small = try TemporaryFolder()
         let fixture = try await BlobStoreFixture(in: small.path, budgetBytes: 1 << 20)

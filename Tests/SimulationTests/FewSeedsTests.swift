@@ -59,6 +59,7 @@ import Testing
             isUsed: { $0.idleMeasurements > 0 }),
         Row(
             "an upgrade", { $0.isRollingUpgrade = true }, isUsed: { $0.upgrades > 0 }),
+        Row("data sets", { $0.dataChance = 1 }, isUsed: has(.dataUsed)),
     ]
 
     @Test(arguments: workloads.indices)

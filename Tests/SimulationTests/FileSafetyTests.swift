@@ -158,6 +158,10 @@ import Testing
             paths: [.softwareRun, .systemFileMissed, .dataAwaited]
         ) { $0.softwareChance = 1 },
         Exercise(
+            testDescription: "users put data sets", faults: [.partition], seconds: 30,
+            paths: [.dataPut, .dataUsed, .dataDisplaced, .dataCopyDropped]
+        ) { ($0.dataChance, $0.isBudgetTight) = (1, true) },
+        Exercise(
             testDescription: "tasks have checkpoints", faults: [.crash, .reboot, .damage],
             paths: [
                 .checkpointRecorded, .finalCheckpointKept, .checkpointInterrupted,

@@ -18,6 +18,19 @@ struct DataSetTests {
         }
     }
 
+    @Test(.needsRoot) func `tasks go to the one node that has the folder of a volume`() async throws
+    {
+        let mountsScans = """
+            case "$*" in */node2*) for word; do case $word in */magpie-test-*/shared)
+                mount -t tmpfs none "$word" && mkdir "$word/scans" && echo seen >"$word/scans/one"
+            esac; done; esac; exec "$@"
+            """
+        let entrance = ["/usr/bin/unshare", "--mount", "sh", "-c", mountsScans, "sh"]
+        try await TestCluster.run(of: 3, entrance: entrance) {
+            try await $0.play(["finds_a_volume"], of: ["Home", "Data"], ["SHARED": $0.shared.path])
+        }
+    }
+
     @Test(.slow, .skipped(for: TestUser.obstacle), arguments: TestUser.Kind.allCases)
     func `tasks use sets on a rootless node`(kind: TestUser.Kind) async throws {
         try await Checkout.withScratchDirectory { folder in

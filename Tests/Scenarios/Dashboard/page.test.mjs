@@ -77,6 +77,8 @@ async function showsTheTruth(page, ids) {
       "seq 5000", gate("end"), "echo last; mkdir out; echo content > 'out/<i>a b.txt'; echo x > top.txt; exit 3",
     ].join("; "), { cpus: 1.5, volumes: [`${SHARED}:/shared`], files: { download: ["**"] } });
     await program("client", "schedule", "add", "nightly", "--cron", "0 3 29 2 *", "true");
+    writeFileSync(`${SHARED}/pets.csv`, "cat\n");
+    await program("client", "data", "put", "pets", `${SHARED}/pets.csv`);
     await Promise.all([reaches(ids.array, "failed"), reaches(ids.job, "running")]);
     await page.shows("tbody", /running sh -c .*queued large .*failed sweep .*5 of 6 1 failed/);
   });
@@ -93,6 +95,7 @@ async function showsTheTruth(page, ids) {
       ["tasks?state=failed", /failed sweep .*1 of 1$/],
       ["schedules", /active nightly true 0 3 29 2 \*/],
       ["schedules/nightly", /No run has been due/],
+      ["data", /pets [0-9a-f]+ 4 B .*root .*node1, node2/],
       [`tasks/${ids.filler}`, /Why it waits .*node1, node2 .*rack=none/],
       [`tasks/${ids.array}`, /5 complete 1 failed/],
       [`tasks/${ids.job}`, new RegExp(`Attempts .*1 running ${node}`)],

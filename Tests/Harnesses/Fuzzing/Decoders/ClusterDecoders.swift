@@ -17,13 +17,15 @@ enum ClusterDecoders {
         ByteDecoder(CheckpointExtras.self),
         ByteDecoder(CheckpointRegister.self),
         ByteDecoder(ClockMessage.self),
-        ByteDecoder(DataMessage.self),
+        ByteDecoder("Content.DataMessage", .canonical) { try DataMessage(decoding: $0).encoded },
         ByteDecoder(DataMount.self),
         ByteDecoder(DataVersion.self),
         ByteDecoder(DotPage.self),
         ByteDecoder(DrainMessage.self, .settled),
         ByteDecoder(ImageCatalog.Row.self),
-        ByteDecoder(LimitMessage.self),
+        ByteDecoder("Scheduling.LimitMessage", .canonical) {
+            try LimitMessage(decoding: $0).encoded
+        },
         ByteDecoder(KeptFolders.self),
         ByteDecoder(LimitTable.Row.self),
         ByteDecoder(PauseRegister.self),
