@@ -55,7 +55,7 @@ struct StreamsBenchmark: AsyncParsableCommand {
         return 1 / ((clock.now - begin) / .seconds(1))
     }
 
-    /// The mean time from opening a connection until its first frame arrives, including both ends.
+    /// The mean time from connecting until the first frame arrives, including both sides' work.
     private func handshakeSeconds(
         from here: StreamLane, to there: StreamLane
     ) async throws -> Double {

@@ -25,7 +25,7 @@ struct TableCluster {
     private var kept: [[UInt8]] = []
     /// Called for every disk write.
     var onWrite: ([DurableWrite]) -> Void = { _ in }
-    /// Whether deltas are counted as they arrive; that takes time.
+    /// Whether arriving deltas are counted, which slows the benchmark.
     var countsDeltas = true
 
     /// The bytes sent, without envelopes.

@@ -71,7 +71,7 @@ final class MembershipLedger: Sendable {
 
     func isReady(_ member: Int) -> Bool { records.withLock { $0.ready[member] != nil } }
 
-    /// The number of failed entries, summed over all members' member lists.
+    /// How many members are shown as failed, summed over all member lists.
     var failedCount: Int {
         records.withLock { $0.memberLists.values.joined().count { $0.value.state == .failed } }
     }

@@ -22,7 +22,7 @@ enum NetworkFault: Sendable {
 /// members; iptables rules there inject the faults. The namespaces and their processes end with the
 /// benchmark (see `enter`).
 struct MembershipNetwork: Sendable {
-    /// Whether faults can be imposed: they need `iptables`.
+    /// Whether network faults can be injected, which requires `iptables`.
     let canFail: Bool
 
     private static let gateway = "10.231.255.254"

@@ -12,7 +12,7 @@ package struct NodeQueue: Hashable, Sendable {
     package var name: String
     /// The queue's length.
     package var count: Int
-    /// The queue's bound.
+    /// The queue's maximum length.
     package var countMax: Int
 
     init(_ name: String, _ count: Int, max countMax: Int) {

@@ -19,7 +19,7 @@ extension TableReplica {
         return table.take(deltas.deltas, from: sender, hops: nil, &io).newsCount
     }
 
-    /// Marks everything merged as written and sent.
+    /// Marks all merged deltas as written to disk and sent to peers.
     package mutating func settle() {
         table.settle()
         io.effects = []

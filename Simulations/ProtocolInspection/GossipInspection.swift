@@ -33,8 +33,8 @@ package enum GossipInspection {
         return number
     }
 
-    /// The kind bytes of a ping, and of the challenge with which a member answers a joiner's first
-    /// packets.
+    /// The message kind bytes of a ping and of a challenge, which is a member's reply to a joiner's
+    /// first packets.
     package static let (pingKind, challengeKind) = (
         GossipMessage.Kind.ping.rawValue, GossipMessage.Kind.challenge.rawValue
     )

@@ -19,7 +19,7 @@ package struct CommittedClose: Hashable, Sendable {
 package struct LockAudit {
     private let log: ReplicatedLog
 
-    /// Looks at a node's replica as it is at this moment.
+    /// Takes a snapshot of a node's replica of the lock.
     package init(_ lock: LockNode) {
         log = lock.log
     }
@@ -36,7 +36,7 @@ package struct LockAudit {
         }
     }
 
-    /// The submission dots of all tasks that have an entry, unordered.
+    /// The submission dots of all tasks in the lock's table, unordered.
     package var births: [BirthDot] {
         log.table.entries.values.compactMap { entry in
             if case .held(let claim) = entry { claim.birth } else { entry.birthUnlessHeld }

@@ -9,7 +9,7 @@ extension LockNode {
         log.engine.committedEntries(after: index)
     }
 
-    /// The node's copy of the table as bytes.
+    /// The node's copy of the lock's table, encoded.
     ///
     /// Equal on all voters that have applied the same entries.
     package var tableBytes: [UInt8] { log.table.encoded }

@@ -3,7 +3,7 @@ import Cluster
 import Model
 import SimulationHarness
 
-/// `simulate run`: faults, then recovery, with checks at every step.
+/// `simulate run`: injects faults, lets the cluster recover, and checks invariants at every step.
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run",

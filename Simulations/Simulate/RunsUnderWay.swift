@@ -10,9 +10,9 @@ enum RunsUnderWay {
         let text = UnsafeMutablePointer<UInt8>.allocate(capacity: RunsUnderWay.lineBytesMax)
     }
 
-    /// How many runs are remembered at a time: more than there are cores.
+    /// The most runs in progress that can be tracked; it exceeds the number of cores.
     private static let slotsMax = 1_024
-    /// How much of a line is kept, in bytes.
+    /// The maximum length of a run's description, in bytes.
     private static let lineBytesMax = 512
     private static let signals = [SIGILL, SIGTRAP, SIGABRT, SIGSEGV, SIGBUS, SIGINT, SIGTERM]
 

@@ -5,7 +5,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// What this target reads of `NodeConfiguration`.
+/// The parts of `NodeConfiguration` that the `Administration` module reads.
 package protocol AdminSettings {
     var name: String { get }
     var profile: TimingProfile { get }
@@ -14,7 +14,7 @@ package protocol AdminSettings {
     var mutation: NodeMutation? { get }
 }
 
-/// The actions that operator requests and lifecycle changes ask `Node` to perform.
+/// The actions that `Node` performs for operators' requests and lifecycle changes.
 package enum Action: TargetAction {
     case common(CommonAction)
     /// Write rows to disk, and report the result to the component that `AdminWrite` names, if any.
@@ -49,13 +49,13 @@ package enum AdminWrite: Sendable {
     case key(PublicKey)
     /// The write of this node's drain state.
     case drain
-    /// A write for a client, which then gets this reply.
+    /// A write requested by a client, with the reply to send once it is durable.
     case client(RequestID, NodeReply)
-    /// The rows that make the node a member, and the client that asked it to join, if any.
+    /// The write of this node's membership rows, with the client's join request, if any.
     case membership(RequestID?)
 }
 
-/// The deadlines of this target.
+/// The timers of the `Administration` module.
 package enum AdminTimer: Sendable {
     case lifecycle(Lifecycle.Timer)
     case admin(ClusterAdmin.Timer)

@@ -10,7 +10,7 @@ package import Model
 package struct ClusterAdmin: Sendable {
     /// The deadlines of the operations.
     package enum Timer {
-        /// The lock did not answer in time the request to forget the given node.
+        /// The request to forget the given node timed out before the lock answered.
         case forgetUnanswered(NodeID)
         /// The eviction timed out before the lock confirmed it.
         case evictionUnanswered(RequestID)
@@ -38,7 +38,7 @@ package struct ClusterAdmin: Sendable {
     /// Passes drain commands on to their nodes.
     package var drains = DrainRelay()
 
-    /// Starts without any operation.
+    /// Makes a `ClusterAdmin` with no operation in progress.
     package init(nodeName: String) {
         eviction = EvictOperation(nodeName: nodeName)
         rotation = KeyRotation(nodeName: nodeName)

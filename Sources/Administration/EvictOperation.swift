@@ -131,7 +131,7 @@ package struct EvictOperation: Sendable {
         }
     }
 
-    /// Whether no remaining member could ever vote, so that the lock would wait for ever.
+    /// Whether the eviction would leave no member able to vote, blocking the lock for ever.
     private func leavesNoVoter(
         _ eviction: Eviction, _ membership: Membership, _ lock: LockNode
     ) -> Bool {

@@ -43,7 +43,7 @@ extension Refusal {
         "no seed answered; check that a daemon runs there, that its port is open for UDP and TCP, "
             + "and that it can reach this node's --advertise address")
 
-    /// Why a seed did not admit this node.
+    /// Makes the error that explains why a seed did not admit this node.
     init(_ refusal: JoinRefusal) {
         let advice = Refusal.newTokenAdvice
         let rejoin = "join as a new node, with a new --data-dir"

@@ -68,7 +68,7 @@ package struct KeyRotation: Sendable {
         return [KeyRotation.save(key, membership), .notice(.warning, text)] + finish(.accepted)
     }
 
-    /// Fails the request, because another daemon rotated this node's key first.
+    /// Fails the rotation request, because another daemon rotated this node's key first.
     mutating func superseded() -> [Action] { finish(.refused(.keySuperseded)) }
 
     /// Replies with a timeout; the lock may still commit the rotation.
@@ -83,7 +83,7 @@ package struct KeyRotation: Sendable {
         return [.refuse(request, Refusal(.unavailable, text))]
     }
 
-    /// Writes the rows that tie the new key to this node; the driver stores the key after them.
+    /// Writes the rows that tie the new key to this node, before the driver stores the key.
     ///
     /// A daemon that found the key without these rows would take itself for another node.
     static func save(_ key: PublicKey, _ membership: Membership) -> Action {

@@ -20,7 +20,7 @@ package struct Lifecycle: Sendable {
         case active
         /// The daemon is about to end; running tasks go on.
         case stopping
-        /// The node hands over its work, then leaves and answers this request.
+        /// The node is handing over its work; the request is answered once it has left.
         case leaving(RequestID)
         /// Stopped: another daemon has the node's identity, or saving the membership failed.
         case halted
@@ -35,8 +35,8 @@ package struct Lifecycle: Sendable {
         case voteTransfer(RequestID)
     }
 
-    /// A leaving node's timeout, from the end of its last claim, for peers to copy its tasks and
-    /// for the lock to list its waiting claims.
+    /// How long a leaving node waits for peers to copy its tasks and for the lock to list its
+    /// waiting claims, counted from the end of its last claim.
     static let handoverWait = BlobTiming.handoverWait
 
     private let name: String
@@ -99,7 +99,7 @@ package struct Lifecycle: Sendable {
         drain.step(isActive: phase == .active, context)
     }
 
-    /// Stops taking work for the rest of this process.
+    /// Stops claiming tasks until the daemon exits.
     package mutating func shutDown(for request: RequestID) -> [Action] {
         if phase == .active { phase = .stopping }
         return [.lock(.yieldLeadership), .reply(request, .accepted)]
@@ -141,7 +141,7 @@ package struct Lifecycle: Sendable {
         if case .leaving = phase { !hasHandedOver } else { false }
     }
 
-    /// Whether the node's disk is about to be lost to the cluster.
+    /// Whether the node is leaving, has left or was evicted, so that the cluster loses its disk.
     package var isDeparting: Bool {
         if case .leaving = phase { true } else { hasHandedOver || phase == .evicted }
     }
@@ -151,7 +151,7 @@ package struct Lifecycle: Sendable {
         for request: RequestID, hasSession: Bool, _ replica: TableReplica, _ membership: Membership
     ) throws(Refusal) -> [Action] {
         if case .leaving = phase { throw Refusal(.conflict, "this node is already leaving") }
-        // Refuse early, so that no container is stopped in vain.
+        // Refuse to leave right away, so that no container is stopped in vain.
         if !replica.hasPeers, !membership.isLastMember {
             let count = replica.table.openTasks.count
             guard count == 0 else { throw Lifecycle.onlyCopies(count) }
@@ -189,7 +189,7 @@ package struct Lifecycle: Sendable {
         return [.notice(.warning, text)] + actions
     }
 
-    /// Leaves the lock's voters once peers have everything.
+    /// Asks to leave the lock's voters once peers have all of this node's unfinished tasks.
     package mutating func finishHandover(
         _ replica: TableReplica, _ membership: Membership, at now: Instant
     ) -> [Action] {
@@ -208,7 +208,7 @@ package struct Lifecycle: Sendable {
         return [.reply(request, .accepted)]
     }
 
-    /// Gives up leaving if the step is still unfinished, and tells the client why.
+    /// Aborts a leave whose current step has timed out, and tells the client why.
     package mutating func expired(
         _ timer: Timer, _ replica: TableReplica, _ lock: LockNode, _ membership: Membership
     ) -> [Action] {
@@ -285,7 +285,7 @@ package struct Lifecycle: Sendable {
         return actions + [.evicted]
     }
 
-    /// Halts the node, because an older daemon runs with its key.
+    /// Halts the node, because another daemon with its key has been running longer.
     package mutating func duplicateFound(at address: PeerAddress, since: WallTime) -> [Action] {
         halt(
             because: "another daemon with this node's key has been running at \(address) since "

@@ -8,7 +8,7 @@ package struct QuorumLoss: CustomStringConvertible {
     private let unreachable: [String]
     /// How many voters there are; 0 when this node does not know.
     private let total: Int
-    /// The names of the reachable nodes that can no longer vote, if that adds to the quorum loss.
+    /// The names of the reachable nodes whose lost votes contribute to the quorum loss.
     private var voteless: [String] = []
 
     /// Detects a quorum loss; `nil` while a majority is reachable, or no voter is known.
@@ -61,10 +61,10 @@ package struct QuorumLoss: CustomStringConvertible {
         return "waiting for lock quorum (\(causes.joined(separator: "; ")))"
     }
 
-    /// Advice for the operator.
+    /// Advice for the operator on restoring the quorum.
     ///
     /// Forcing a quorum while the voters run elsewhere makes two clusters. A node without a vote
-    /// may force one only when it is alone.
+    /// may force a quorum only if all other daemons are stopped.
     package var remedy: String {
         let place =
             voteless.isEmpty

@@ -56,7 +56,7 @@ package struct RecoverOperation: Sendable {
                 "this node has lost its copy of the lock's log and does not know the voters; run "
                 + "the recovery on another member, or stop the other members first"
         case .voters(let count, let total):
-            // Only a voter can detect that another has lost its vote, so name the voters.
+            // List the voters in the advice: only they can detect that another voter lost its vote.
             let voters = lock.voters.map(name).joined(separator: ", ")
             let advice =
                 lock.voters.contains(membership.id)

@@ -39,8 +39,8 @@ public struct Dot: Hashable, Comparable, Sendable {
 
 /// A set of dots, kept as intervals per origin; adjacent intervals merge.
 ///
-/// As a causal context, it only shows what need not be resent. Unlike in other CRDTs, it never
-/// implies a deletion.
+/// As a causal context, it only shows which changes need not be resent. Unlike in other CRDTs, it
+/// never implies a deletion.
 package struct DotSet: Lattice, Sendable {
     /// The intervals by origin; no entry is empty.
     private var ranges = RangedMap<UInt64, OriginIntervals>()
@@ -152,7 +152,7 @@ extension DotSet: Hashable {
             && left.ranges.keys == right.ranges.keys && left.ranges.values == right.ranges.values
     }
 
-    /// Mixes the fingerprint, which equal sets share.
+    /// Hashes the fingerprint, which is the same for equal sets.
     package func hash(into hasher: inout Hasher) {
         hasher.combine(fingerprint)
     }

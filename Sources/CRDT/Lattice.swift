@@ -44,7 +44,7 @@ public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
     @inlinable public var values: [Value] { kept }
     @usableFromInline var kept: [Value] = []
 
-    /// Makes an empty map; its capacity is at least one.
+    /// Makes an empty map; `capacity` must be at least one.
     @inlinable
     public init() {
         precondition(capacity > 0, "a map without room can't be joined into")
@@ -57,7 +57,7 @@ public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
         return index < kept.count && kept[index].key == key ? kept[index] : nil
     }
 
-    /// Joins a value into its key's entry; a full map ignores a key below all of its own.
+    /// Joins a value into its key's entry; a full map ignores a key smaller than all it holds.
     @inlinable
     @discardableResult
     public mutating func join(_ value: Value) -> Bool {

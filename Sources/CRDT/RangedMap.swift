@@ -48,7 +48,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
         }
     }
 
-    /// Where a key is.
+    /// The location of a key in the map's storage.
     public struct Position: Sendable {
         @usableFromInline var chunk: Int
         @usableFromInline var offset: Int
@@ -60,7 +60,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
         }
     }
 
-    /// How many keys a chunk has before it is divided.
+    /// The most keys that one storage chunk holds before it is split.
     @usableFromInline let chunkCountMax: Int
     /// The chunks in key order; none is empty.
     @usableFromInline var chunks: [Chunk] = []
@@ -85,7 +85,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
 
     // MARK: Single keys
 
-    /// Where a key is, if it is there.
+    /// The position of a key; `nil` if it is absent.
     @inlinable
     public func position(of key: Key) -> Position? {
         let place = place(of: key)

@@ -18,7 +18,7 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case chunkStarted
     /// The program of a chunk that had run before has started again.
     case chunkRestarted
-    /// A chunk has started whose array has per-member input texts (`entries`).
+    /// A chunk started in an array that has per-member input texts (`entries`).
     case chunkWithEntries
     /// A chunk has failed, and has listed its failed members.
     case chunkPartlyFailed
@@ -32,11 +32,11 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case collectedChunkRead
     /// A task or chunk has started after the success of a parent.
     case startedAfterSuccess
-    /// A task or chunk has started whose dependency accepts any outcome of its parent.
+    /// A task or chunk started under a dependency that accepts any outcome of its parent.
     case startedAfterAny
     /// A task or chunk has started after the failure of a parent.
     case startedAfterFailure
-    /// A task or chunk has started whose parent is an array.
+    /// A task or chunk that depends on an array has started.
     case startedAfterArray
     /// A chunk of an array with dependencies has started.
     case dependentChunkStarted

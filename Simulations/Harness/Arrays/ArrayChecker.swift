@@ -72,7 +72,7 @@ struct ArrayChecker {
     /// The array and chunk number of a task; `nil` unless it is known to be a chunk.
     func chunk(of task: TaskID) -> ChunkID? { chunks[task] }
 
-    /// The IDs and submission dots of an array's parts.
+    /// Derives the IDs and submission dots of an array's chunks and other parts.
     func parts(of array: TaskID) -> PartNames { names[array] ?? PartNames(array: array) }
 
     func firstClaim(of task: TaskID) -> Int64? { firstClaims[task] }

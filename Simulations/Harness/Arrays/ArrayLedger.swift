@@ -12,7 +12,7 @@ package struct ArrayLedger: Sendable {
     /// The numbers of the chunks that were closed as complete, failed or lost.
     private var finished: [Int] = []
 
-    /// Makes the ledger of an array without closes.
+    /// Makes a ledger in which none of the array's chunks is closed yet.
     package init(_ spec: ArraySpec) {
         self.spec = spec
     }
@@ -27,8 +27,7 @@ package struct ArrayLedger: Sendable {
 
     // MARK: Queries
 
-    /// A copy of the ledger without the array members canceled too late to count in the array's
-    /// outcome.
+    /// A copy of the ledger without the array member cancels that came too late for the outcome.
     ///
     /// All other chunks stay, so the checks still notice if the array's outcome ignores one.
     package func settled(by cancels: FinalCancels?) -> ArrayLedger {

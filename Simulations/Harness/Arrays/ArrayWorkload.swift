@@ -5,9 +5,9 @@ import Model
 /// Its own random generator leaves the run's other draws unchanged.
 struct ArrayWorkload {
     enum Size {
-        /// Up to a few dozen chunks.
+        /// An array of up to a few dozen chunks.
         case ordinary
-        /// More chunks than one page of results holds.
+        /// An array with more chunks than one page of results holds.
         case large
         /// An array of a million members, which ends only if it is canceled.
         case huge
@@ -34,7 +34,7 @@ struct ArrayWorkload {
         random = SeededGenerator(seed: Digest.mix(Digest.mix(Digest.start, 2), seed))
     }
 
-    /// Draws the array settings that the scenario leaves open.
+    /// Chooses at random the array settings that the scenario does not specify.
     mutating func draw(for scenario: Scenario, hasOlderNodes: Bool) {
         // Use fewer arrays if some nodes run an older version, because most array submissions then
         // have to wait until the faults end.

@@ -6,7 +6,7 @@ extension World {
     /// How many of an array's chunks a client reads at a time.
     private static let readChunkCount = 4
 
-    /// Plans arrays, graphs and bulk cancels; returns how many plain tasks they replace.
+    /// Plans arrays, dependency graphs and bulk cancels; returns how many plain tasks they replace.
     func planArrays() -> Int {
         guard arrays.share > 0 else { return 0 }
         let budget = Int(Double(scenario.taskCount) * arrays.share)
@@ -114,7 +114,7 @@ extension World {
 
     func cancel(label: String) {
         guard let machine = anyMember() else { return }
-        // Limit the cancel of the last label to one submitter, to test that others' tasks survive.
+        // Cancel the last label for only one submitter, to test that others' tasks survive.
         let first = clients.jobs.first { $0.spec.labels == [label] }
         let submitter = label == ArrayWorkload.labels.last ? first?.spec.submitter : nil
         ask(

@@ -91,7 +91,7 @@ extension World {
         return true
     }
 
-    /// A parent whose condition can never be met, given how it or one of its ancestors has closed.
+    /// A parent whose own or ancestors' outcome means that the job's dependency can never be met.
     func unmetParent(of job: Job) -> TaskID? { job.spec.dependencies.first(where: isUnmet)?.parent }
 
     /// Whether some node has collected one of the job's parents.
@@ -140,7 +140,7 @@ extension World {
         )
     }
 
-    /// Whether a task may stay unfinished, because its parent was collected or is itself excused.
+    /// Whether a task may stay unfinished, because a parent was collected or may stay unfinished.
     func isExcusedByParent(_ job: Job) -> Bool {
         guard !job.spec.dependencies.isEmpty else { return false }
         let nodes = machines.filter { !absentees.contains($0.index) }.compactMap(\.node)

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Counted events of the options that Slurm's commands need, such as per-member dependencies.
+/// Counted events of the task options for Slurm, such as dependencies between array members.
 package enum MemberActivity: CaseIterable, Sendable {
     /// A dependent started while its parent had started and not ended.
     case startedBesideParent
@@ -11,7 +11,7 @@ package enum MemberActivity: CaseIterable, Sendable {
     case closedAfterMember
     /// A client canceled a single waiting array member.
     case canceledAlone
-    /// A task started that excludes a node by its name.
+    /// A task that excludes a node by name has started.
     case avoidedNode
 }
 
@@ -95,8 +95,7 @@ extension World {
         }
     }
 
-    /// Whether a close cancels one array member without running it; also checks that it had a
-    /// cause.
+    /// Whether `outcome` cancels an unstarted array member; also checks that this was justified.
     func isMemberCancel(_ outcome: TaskOutcome, of chunk: ChunkID, _ job: Job) -> Bool {
         guard case .memberCanceled = outcome.reason.cause else {
             return !job.parents(.member).isEmpty && isEndedByParents(job, outcome)

@@ -3,7 +3,7 @@ import Model
 
 /// Simulated clients that retry arrays, and the check that retried arrays are kept.
 extension World {
-    /// The polling interval, in nanoseconds.
+    /// How often a client polls for the end of an array that it will retry, in nanoseconds.
     private static let retryPollTime: Int64 = 500_000_000
 
     /// Schedules a poll for the end of an array with files, in order to retry it.
@@ -44,7 +44,7 @@ extension World {
         plan(gather, at: due)
     }
 
-    /// The tasks whose outputs a parent provides: the arrays that it retries, then itself.
+    /// The tasks that supply a parent's outputs: the arrays that it retries, then the parent.
     func sources(of parent: TaskID) -> [TaskID] {
         (job(of: parent)?.spec.retried.map(\.id) ?? []) + [parent]
     }

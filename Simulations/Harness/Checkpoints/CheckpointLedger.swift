@@ -22,7 +22,7 @@ struct CheckpointLedger {
         var wasFinalRefused = false
         /// The possibly half-written checkpoint folder, and the daemon instance that set it aside.
         var setAside: (tree: FileTree, instance: UInt64)?
-        /// The checkpoint merged from all ranks' final folders.
+        /// The checkpoint merged from all ranks' final checkpoint folders.
         var finalRound: FileTree?
         var isReported = false
     }
@@ -34,7 +34,7 @@ struct CheckpointLedger {
     var rounds: [[BlobDigest?]: Int] = [:]
     /// When each claim on a task with checkpoints was granted.
     var grants: [ContainerID: Int64] = [:]
-    /// For each task, the time of the earliest grant that no program start has followed yet.
+    /// For each task that has not started since it was granted, the time of the earliest grant.
     var waitingSince: [TaskID: Int64] = [:]
     var stored: [BlobDigest: Int64] = [:]
     private var entries: [TaskID: [Entry]] = [:]

@@ -7,7 +7,7 @@ struct CheckpointWorkload {
     private var taskShare = 0.0
     var random: SeededGenerator
     private(set) var isOn = false
-    /// A machine denied table updates for a while, so the lock's releases reach it before them.
+    /// A machine whose table updates are dropped for a while, so that claim releases overtake them.
     private var deaf: (machine: Int, until: Int64)?
 
     init(seed: UInt64) {
@@ -45,7 +45,8 @@ struct CheckpointWorkload {
         deaf.map { $0.machine == machine && now < $0.until } ?? false
     }
 
-    /// Usually makes a dependency on a checkpointing parent import its files after any outcome.
+    /// Usually changes a dependency to accept any outcome and import the parent's files, if the
+    /// parent takes checkpoints.
     mutating func take(from parent: Job, by dependency: Dependency) -> Dependency {
         guard parent.spec.checkpoint != nil, parent.spec.array == nil, random.happens(0.7) else {
             return dependency

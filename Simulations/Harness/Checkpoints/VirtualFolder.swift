@@ -8,9 +8,9 @@ struct VirtualFolder {
     enum Content: Hashable {
         /// The checkpoint that was restored before the start, if any.
         case restored(FileTree?)
-        /// The attempt's save with this number.
+        /// The program's completed checkpoint save with this number.
         case saved(Int)
-        /// The partly written save with this number.
+        /// The program's partly written checkpoint save with this number.
         case torn(Int)
     }
 

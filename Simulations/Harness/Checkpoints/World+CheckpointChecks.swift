@@ -192,7 +192,7 @@ extension World {
 
     // MARK: Trees
 
-    /// The reason, according to its table, for a node to keep a checkpoint's tree; `nil` if none.
+    /// A node's reason to keep a checkpoint's tree, judged by its own task table; `nil` if none.
     func need(ofCheckpoint tree: BlobDigest, of task: TaskID, on machine: Machine) -> TreeNeed? {
         let chunk = arrayChecker.chunk(of: task)
         guard let status = machine.node?.ask({ chunk.flatMap($0.chunk) ?? $0.task(task) })
@@ -204,7 +204,7 @@ extension World {
         return status.state.isTerminal ? .outputs : .checkpoint
     }
 
-    /// The trees of a job's checkpoints and set-aside folders, unless the job was collected.
+    /// The trees of a job's checkpoints, including possibly half-written ones; none once collected.
     func keptCheckpoints(of job: Job) -> [BlobDigest] {
         guard job.spec.checkpoint != nil, !checker.isCollected(job.id) else { return [] }
         guard let status = machines.first?.node?.task(job.id) else { return [] }

@@ -66,7 +66,7 @@ extension World {
         return tree.digest == request.previous ? .unchanged : keep(tree, on: machine)
     }
 
-    /// Stores a checkpoint folder that may hold a partly written save.
+    /// Stores a checkpoint folder that may be half written, without counting it as a checkpoint.
     func setAside(_ tree: FileTree?, of id: ContainerID, on machine: Machine) -> CheckpointResult {
         count(.checkpointInterrupted)
         guard let tree else { return .notStored(CheckpointFailure(.interrupted)) }
@@ -84,7 +84,7 @@ extension World {
 
     /// The size of checkpoints if the blob budget is tight; `nil` for the usual size.
     ///
-    /// It is small because the checkpoints of open tasks cannot be evicted.
+    /// It is small because the checkpoints of unfinished tasks cannot be evicted.
     var checkpointSizeBytes: UInt64? { files.isBudgetTight ? 10_000 : nil }
 
     /// The tree of a folder's content; `nil` for an empty one.

@@ -36,7 +36,7 @@ extension World {
         return .stored(part)
     }
 
-    /// Merges the ranks' parts like the real runner, without knowing when each was read.
+    /// Merges the ranks' checkpoint folders as the real runner does, ignoring when each was read.
     private func merge(
         _ parts: [BlobDigest?], _ request: CheckpointRequest, of id: ContainerID,
         on machine: Machine

@@ -183,7 +183,7 @@ package struct Checker: Sendable {
         completions[id.task, default: 0] += 1
     }
 
-    /// Records an exit code as valid for a task's status; it is the program's or a failed rank's.
+    /// Records the exit code of a program or failed rank as one that the task's status may show.
     package mutating func exited(_ task: TaskID, with exit: ExitStatus, because cause: EndCause?) {
         switch cause {
         case .displaced: displaced.insert(task)

@@ -10,7 +10,7 @@ package struct OutputChecker: Sendable {
         var hasVanished = false
         /// The time of the pending request to store the outputs, if any.
         var asked: Int64?
-        /// Whether a reply was so late that the node may have timed out.
+        /// Whether the blob store replied so late that the node may have timed out.
         var wasLate = false
         /// Whether the daemon died while storing the outputs, and retried after its restart.
         var wasInterrupted = false
@@ -179,7 +179,7 @@ package struct OutputChecker: Sendable {
 }
 
 extension AttemptOutputs {
-    /// The outputs that the lock committed; empty if these come from an attempt's row.
+    /// These outputs if the lock committed them; empty if they come from an attempt's row.
     var committed: AttemptOutputs { isFromRow ? AttemptOutputs() : self }
 }
 

@@ -34,7 +34,7 @@ struct TreeChecker {
 
     mutating func noteCreation(of id: ContainerID) { created.insert(id) }
 
-    /// Records a failed attempt; returns whether it is the task `owner`'s first for lack of inputs.
+    /// Records a failed attempt; returns whether it is `owner`'s first failure for lack of inputs.
     mutating func isNewFailureWithoutInputs(_ id: ContainerID, of owner: TaskID) -> Bool {
         !created.contains(id) && withoutInputs.insert(owner).inserted
     }
@@ -47,7 +47,7 @@ struct TreeChecker {
         doomed[request] = member
     }
 
-    /// Removes and returns the name of the node whose old version requires refusing the request.
+    /// Removes and returns the name of the node that is too old for this submission, if any.
     mutating func takeOlderMember(for request: RequestID) -> String? {
         doomed.removeValue(forKey: request)
     }

@@ -16,8 +16,7 @@ struct DataWorkload {
     static let passingName = "scratch"
     /// The most data set versions that are uploaded during a run's faults.
     static let putCountMax = 8
-    /// The size of a large data set, so slow to fetch that nodes may leave tasks to those that
-    /// store it.
+    /// The size of a large data set: so slow to fetch that nodes without it delay their claims.
     static let largeSizeBytes: UInt64 = 600 << 20
     private static let taskShare = 0.2
 

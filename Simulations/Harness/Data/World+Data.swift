@@ -9,7 +9,7 @@ extension World {
         if data.isOn { queue.insert(.client(.changeData), at: now) }
     }
 
-    /// Uploads or removes a data set; after the faults, only ensures that the one tasks use exists.
+    /// Uploads or removes a data set; after the faults, only restores the one that tasks use.
     func changeData() {
         let pause = data.random.duration(upTo: .seconds(4) * scenario.absenceScale)
         queue.insert(.client(.changeData), at: now + pause.nanoseconds)
@@ -38,8 +38,8 @@ extension World {
         data.acknowledged[put] = DiskIdentity(
             machine: machine.index, incarnation: machine.incarnation)
         guard isSafetyPhase, data.random.happens(0.7) else { return }
-        // Ask for a second copy. Returning above simulates an interrupted client, which leaves that
-        // copy to repair.
+        // Ask for a second copy. The early return above simulates an interrupted client, so that
+        // background repair must make the copy.
         queue.insert(.client(.copyData(put.tree.digest, machine: machine.index)), at: now)
     }
 
@@ -66,7 +66,7 @@ extension World {
         else { return checker.fail("\(machine.name) created \(id) without its data set", at: now) }
     }
 
-    /// The strongest reason, by its own table and catalog, for a node to keep a data set version.
+    /// A node's strongest reason to keep a data set version, judged by its own table and catalog.
     func need(ofData tree: BlobDigest, on machine: Machine) -> TreeNeed? {
         let users = clients.jobs.filter { !$0.spec.data.isEmpty }
             .compactMap { machine.node?.task($0.id) }
@@ -80,8 +80,8 @@ extension World {
     func checkDrop(ofData tree: BlobDigest, by machine: Machine) {
         count(.dataCopyDropped)
         let others = disks.filter { $0 !== machine }
-        // Excuse the node if a fault may have destroyed a peer's promised copy, or if a peer knows
-        // that the version was removed.
+        // Allow the drop if a fault may have destroyed a peer's promised copy, or if a peer knows
+        // that the data set version was removed.
         let promised = now - blobTiming.copyTimeMax.nanoseconds
         guard others.count(where: { $0.blobs.has(tree) }) < 2, lastLoss < promised,
             !results.damaged.contains(tree), machine !== duplicateNode,

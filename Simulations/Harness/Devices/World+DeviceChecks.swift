@@ -17,7 +17,7 @@ extension World {
         tell(machine, .devicesChanged(offer))
     }
 
-    /// Checks a container that the runtime has just been asked to create.
+    /// Checks that a new container gets its own GPUs, and exceeds no named resource of its node.
     func checkDevices(of id: ContainerID, on machine: Machine) {
         guard let new = machine.runtime[id], !new.counts.isEmpty || !new.devices.isEmpty else {
             return

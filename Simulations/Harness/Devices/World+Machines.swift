@@ -3,7 +3,7 @@ import Cluster
 import Model
 import NodeInspection
 
-/// Simulates lost mounts, outside GPU and CPU load, and machines that fail an array's members.
+/// Simulates lost mounts, other programs' GPU and CPU load, and machines where array members fail.
 struct MachineWorkload {
     /// The machine state reported to one daemon, and that daemon's actions.
     struct Daemon {
@@ -17,8 +17,8 @@ struct MachineWorkload {
         /// When the daemon created each container of the `sweep` array, which fails on a bad
         /// machine.
         var members: [ContainerID: Int64] = [:]
-        /// Whether the daemon should have been backing off from the `sweep` array at its last claim
-        /// request.
+        /// Whether the daemon, at its last claim request, had to avoid the array that keeps failing
+        /// on its machine.
         var hadToBackOff = false
     }
 
@@ -43,7 +43,7 @@ struct MachineWorkload {
 }
 
 extension World {
-    /// Plans the `sweep` array, a second array that fails everywhere, and tasks with a volume.
+    /// Plans an array that fails on bad machines, one that always fails, and tasks with a volume.
     func planMachineWork() {
         guard scenario.hasBadMachines else { return }
         for number in 0..<10 {
@@ -103,7 +103,7 @@ extension World {
         tell(machine, .faultsChanged(isUnmounted ? faults : []))
     }
 
-    /// Rewrites a `create` so that members of the `sweep` array fail on the first machine or GPU.
+    /// Rewrites a `create` so that one chosen array (`sweep`) fails on the first machine or GPU.
     func spoiling(_ command: ContainerCommand, _ id: ContainerID, on machine: Machine)
         -> ContainerCommand
     {
@@ -116,7 +116,7 @@ extension World {
         return .create(spec, devices: devices)
     }
 
-    /// Decides from a node's own table whether it must back off from the `sweep` array.
+    /// Decides from a node's own table whether it must avoid the array that keeps failing on it.
     func noteBackoff(of machine: Machine) {
         guard let sweep = lab.sweep, let node = machine.node,
             let first = lab[machine].members.values.min()

@@ -14,7 +14,7 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case fetchFailed
     /// A task's confirmed outcome listed the trees that its attempt had stored.
     case outputsConfirmed
-    /// A later claim closed a task with the output trees of an earlier claim's attempt.
+    /// A task was closed under a later claim, with the outputs of an earlier claim's attempt.
     case outputsClosedBySuccessor
     /// A node told a client which other nodes store a tree.
     case treeLocated
@@ -34,16 +34,15 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case resultRemoved
     /// A scheduled run's result was dropped in favour of newer runs' results.
     case resultOutdated
-    /// A task with an unfetched result was collected after its longer retention.
+    /// A task was collected after the extended retention for unfetched results.
     case resultExpired
     /// After the faults, a needed tree was found on two nodes and read through any node.
     case treeAudited
     /// A container was created with an uploaded software folder.
     case softwareRun
-    /// A node was told that it lacks a system file.
+    /// The driver reported to a node that its machine lacks a system file needed by a task.
     case systemFileMissed
-    /// A node without a task's data got its first claim, and was checked to have waited long
-    /// enough.
+    /// A task's first claim went to a node that lacked its data, and that node's wait was checked.
     case dataAwaited
     /// A node acknowledged a version of a data set.
     case dataPut
@@ -59,11 +58,11 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case finalCheckpointKept
     /// A killed program's folder was not accepted as a checkpoint.
     case checkpointInterrupted
-    /// The folders of several ranks were merged while they ran.
+    /// The checkpoint folders of several running ranks were merged.
     case roundMerged
-    /// Several ranks' final folders were merged.
+    /// The final checkpoint folders of several ranks were merged.
     case finalRoundMerged
-    /// A rank's folder changed during a checkpoint round.
+    /// A rank's checkpoint folder changed during a checkpoint round.
     case roundRepeated
     /// A restarted daemon asked for a checkpoint of an adopted container.
     case checkpointAfterRestart
@@ -83,6 +82,6 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case folderExpired
     /// A node deleted unstored files to free space.
     case folderRemoved
-    /// A task was collected before its retention had passed, because enough others had ended.
+    /// A task was collected before its retention had passed, because the history was full.
     case taskCutFromHistory
 }

@@ -11,7 +11,7 @@ struct FileWorkload {
     private(set) var budgetBytes = FileWorkload.ampleBytes
     /// Whether some nodes start with an old version that does not support task files.
     private(set) var isRollingUpgrade = false
-    /// Whether the run goes on until the trees that nobody needs are gone, which takes a minute.
+    /// Whether the run continues until all unneeded trees are deleted, which takes a minute.
     private(set) var awaitsCleanup = false
     private var uploadCount = 0
 
@@ -29,7 +29,7 @@ struct FileWorkload {
     /// Whether nodes may have to evict trees.
     var isBudgetTight: Bool { budgetBytes < FileWorkload.ampleBytes }
 
-    /// Draws the file settings that the scenario leaves open.
+    /// Chooses at random the file settings that the scenario does not specify.
     mutating func draw(for scenario: Scenario) {
         let tightBytes = UInt64((12 + random.index(below: 12)) * TreeLibrary.sizeBytesMax)
         let drawn = (random.happens(0.15), random.happens(0.2), random.happens(0.1))

@@ -12,8 +12,7 @@ struct ResultWorkload {
     var released: Set<TaskID> = []
     /// The trees of which a copy was damaged.
     var damaged: Set<BlobDigest> = []
-    /// The dropped result trees that their tasks show as removed, and whether the disk was full
-    /// then.
+    /// For each dropped result tree that its task shows as removed, whether the disk was full then.
     var told: [BlobDigest: Bool] = [:]
     /// The result trees that are shown as removed and whose last copy was dropped.
     var gone: [BlobDigest] = []

@@ -5,7 +5,7 @@ import Model
 enum TreeSource: Hashable {
     /// A client's upload; tasks with the same number share it.
     case inputs(Int)
-    /// An installed folder, which is large; the versions of a family differ in a few bytes.
+    /// A large installed folder; its versions share a `family`, and differ in a few bytes.
     case software(family: Int, version: Int)
     /// A version of a data set.
     case data(Int)
@@ -26,12 +26,12 @@ enum TreeSource: Hashable {
     case part(ContainerID, save: Int, isWhole: Bool)
 }
 
-/// The file trees that exist in a world; each source has a digest of its own.
+/// All file trees of a simulation, each with a distinct digest for its `TreeSource`.
 struct TreeLibrary {
     private let seed: UInt64
     private var trees: [BlobDigest: (tree: FileTree, source: TreeSource)] = [:]
 
-    /// The largest ordinary tree.
+    /// The maximum size of an ordinary tree, in bytes.
     static let sizeBytesMax = 2 << 20
     /// One in this many trees is enlarged by `largeFactor`, so that faults can hit its transfer.
     private static let largeInterval = 12

@@ -4,7 +4,7 @@ import NodeInspection
 
 /// Final checks of the stored trees, once the cluster has settled.
 extension World {
-    /// Time for fetches and clock drift, beyond the nodes' own intervals.
+    /// Extra time that the audit allows for fetches and clock drift.
     private static let slack: Duration = .seconds(15)
 
     /// Checks that needed trees get two copies, readable via any node, and others are dropped.
@@ -57,7 +57,7 @@ extension World {
         for machine in machines {
             let named = Set(machine.node?.ask { $0.namedTrees } ?? [])
             for tree in machine.blobs.inventory where need(of: tree.digest, on: machine) == nil {
-                // Allow a tree that a kept task still refers to, such as a superseded attempt's
+                // Allow a tree that an uncollected task refers to, such as a superseded attempt's
                 // log.
                 if named.contains(tree.digest), isOfKeptTask(tree.digest, on: machine) { continue }
                 return

@@ -14,7 +14,7 @@ extension World {
 
     // MARK: Submissions
 
-    /// Notes a submission to a node that knows a member whose version is too old for the task.
+    /// Records that a submission must be refused if its node knows a member too old for the task.
     func noteSubmission(
         _ request: RequestID, of spec: TaskSpec, as task: TaskID?, at machine: Machine
     ) {
@@ -209,7 +209,7 @@ extension World {
         case endedInputs = "the inputs of a task that it keeps"
     }
 
-    /// The strongest reason for a node to keep a tree, by its own table.
+    /// A node's strongest reason to keep a tree, judged by the node's own task table.
     func need(of tree: BlobDigest, on machine: Machine) -> TreeNeed? {
         switch files.library.source(of: tree) {
         case .inputs, .software:

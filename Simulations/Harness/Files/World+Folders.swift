@@ -18,7 +18,7 @@ extension World {
         }
     }
 
-    /// Creates a starting program's work folder with its outputs; one in eight is empty.
+    /// Creates a starting program's work folder with its outputs; one folder in eight is empty.
     func beginWork(of id: ContainerID, on machine: Machine) {
         guard machine.blobs.preparedFolders.remove(id) != nil else { return }
         let tree = files.library.tree(of: .outputs(id))
@@ -45,7 +45,7 @@ extension World {
         report(folder, on: machine)
     }
 
-    /// Reports the work folders whose containers are gone, as all are after a power cut.
+    /// Reports the work folders that have outlived their containers, as after a power cut.
     func reportFolders(of machine: Machine) {
         for folder in keptFolders(on: machine) { report(folder, on: machine) }
     }

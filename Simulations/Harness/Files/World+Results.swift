@@ -79,7 +79,7 @@ extension World {
             results.gone.append(tree)
             return count(.resultRemoved)
         }
-        // Excuse the node if it relied on a copy elsewhere that a fault may have destroyed since.
+        // Allow the drop if the node relied on another copy, which a fault may have destroyed.
         guard !results.damaged.contains(tree), lastLoss < arrival, !isExcused(job),
             !treeChecker.wasAway(machine.index)
         else { return }
@@ -88,7 +88,7 @@ extension World {
                 + "\(task) does not say so", at: now)
     }
 
-    /// Describes a removed result that a node does not show as removed, unless a disk was lost.
+    /// Describes a node that fails to report a result's removal, unless a lost disk excuses it.
     var untoldRemoval: String? {
         for tree in results.gone where results.told[tree] == false {
             for machine in machines {

@@ -63,7 +63,7 @@ extension World {
         }
     }
 
-    /// Describes nodes that disagree about limits or still have some.
+    /// Describes nodes that disagree about submitters' limits, or still have a limit set.
     func unsettledLimits(among present: [Machine]) -> String? {
         guard limits.isOn else { return nil }
         return differingLimits(among: present)

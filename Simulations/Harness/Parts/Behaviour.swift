@@ -102,7 +102,7 @@ package struct RuntimeLatency: Sendable {
     package var create: (Duration, Duration) = (.milliseconds(8), .milliseconds(50))
     /// The latency range for starting a program.
     package var start: (Duration, Duration) = (.milliseconds(2), .milliseconds(8))
-    /// From SIGKILL to the end of the last process.
+    /// The latency range from SIGKILL to the end of a container's last process.
     package var kill: (Duration, Duration) = (.milliseconds(1), .milliseconds(20))
     /// The share of container steps that are slow, and take up to `slowMax`.
     package var slowShare = 0.0
@@ -110,6 +110,6 @@ package struct RuntimeLatency: Sendable {
     /// profile `local`.
     package var slowMax: Duration = .seconds(6)
 
-    /// Makes the usual latencies.
+    /// Makes the default latencies.
     package init() {}
 }

@@ -20,7 +20,7 @@ package final class MembershipCluster {
 
     /// Virtual time; starts above zero, since some parts of a node treat zero as "never".
     package private(set) var now = Instant(nanoseconds: 5_000_000_000)
-    /// When a packet that is sent now arrives.
+    /// Maps the time at which a packet is sent to its arrival time.
     package var arrival: (Instant) -> Instant = { $0 + .microseconds(200) }
     /// Called when a machine sees a member's state change.
     package var observe: (_ observer: Int, _ member: NodeID, MembershipState) -> Void = { _, _, _ in

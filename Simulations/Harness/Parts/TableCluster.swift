@@ -44,7 +44,7 @@ package final class TableCluster {
 
     /// The result of pushing one submission.
     package struct Outcome: Sendable {
-        /// The share of nodes that did not receive the task.
+        /// The share of nodes that did not receive the pushed task.
         package var residue: Double
         /// How many messages carried the task, per node.
         package var traffic: Double

@@ -66,7 +66,7 @@ package struct VirtualDisk: Sendable {
         return queue.finish(nil)
     }
 
-    /// The daemon or the machine stops: of the unsynced writes, the first `survivors` are on disk.
+    /// Simulates a crash in which only the first `survivors` unsynced writes reach the disk.
     package mutating func crash(survivors: Int) {
         if !isFull { queue.unanswered.prefix(survivors).forEach { perform($0.changes) } }
         syncing = []

@@ -11,7 +11,7 @@ package struct VirtualGuard: Hashable, Sendable {
     package private(set) var frozenUntil: Int64 = 0
     private var wanted: Instant?
 
-    /// Makes a machine without a guard.
+    /// Makes the state of a guard that is not running yet.
     package init() {}
 
     /// Extends the deadline.

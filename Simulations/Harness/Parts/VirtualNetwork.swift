@@ -81,7 +81,7 @@ package struct VirtualNetwork {
 
     /// How often a stuck stream is tried again.
     private static let retryInterval: Int64 = 120_000_000
-    /// How long a byte takes, in nanoseconds: a gigabit per second.
+    /// The transmission time of one byte at a gigabit per second, in nanoseconds.
     private static let nanosecondsPerByte: Int64 = 8
 
     /// Makes a network between `count` machines.
@@ -205,7 +205,7 @@ package struct VirtualNetwork {
         forEachLink(group, others) { cuts[$0] += 1 }
     }
 
-    /// Undoes one cut.
+    /// Undoes one `cut` of the links from `group` to `others`.
     package mutating func mend(from group: [Int], to others: [Int]) {
         guard !cuts.isEmpty else { return }
         forEachLink(group, others) { if cuts[$0] > 0 { cuts[$0] -= 1 } }

@@ -51,7 +51,7 @@ package struct VirtualRuntime: Sendable {
         package let counts: ResourceCounts
         /// The devices that the container was created with.
         package let devices: [Device]
-        /// Why the node was about to end the container, if it was; survives a daemon crash.
+        /// Why the node decided to end the container, if it did; survives a daemon crash.
         package fileprivate(set) var endCause: EndCause?
         /// Whether the program exited before the stop request, leaving only other processes.
         package fileprivate(set) var hasExitedBeforeStop = false
@@ -238,7 +238,7 @@ package struct VirtualRuntime: Sendable {
     /// The step in which a running program exits with 1, as after losing another rank.
     package func failing(of id: ContainerID) -> Step? { ending(id, .exited(ExitStatus(code: 1))) }
 
-    /// Marks a running container's program as exited, while other processes keep it open.
+    /// Marks a container's program as exited, while leftover processes keep the container running.
     package mutating func noteEarlierExit(of id: ContainerID) {
         guard let container = containers[id], container.phase == .running, !container.isBusy,
             container.endCause == nil

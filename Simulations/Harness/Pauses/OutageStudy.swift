@@ -15,14 +15,14 @@ package struct OutageStudy: Sendable {
         case pause(patience: Double)
     }
 
-    /// One kind of event, with its rate and the median of its length.
+    /// One kind of fault, with its rate and median duration.
     package struct Hazard: Sendable {
-        /// How often the event hits one job's node in 30 days.
+        /// How often the fault hits one job's node in 30 days.
         package var perMonth: Double
-        /// The median length; lengths are lognormal, and one in ten exceeds 13 times this.
+        /// The median duration; durations are lognormal, and one in ten exceeds 13 times this.
         package var median: Double
 
-        /// Describes a kind of event.
+        /// Describes a fault by its monthly rate and median duration.
         package init(perMonth: Double, median: Double) {
             (self.perMonth, self.median) = (perMonth, median)
         }
@@ -35,17 +35,17 @@ package struct OutageStudy: Sendable {
         package var lostPerThousand: Double
         /// The mean time from start to result, divided by the job's length.
         package var meanStretch: Double
-        /// The 99th percentile of completion time over job length.
+        /// The 99th percentile of a job's completion time divided by its length.
         package var tailStretch: Double
     }
 
     private enum Event { case cut, outage, death }
 
-    /// The node is cut off, and the rest of the cluster works.
+    /// The rate and length of partitions that cut off only the job's node.
     package var cuts = Hazard(perMonth: 2, median: 120)
-    /// The lock has no quorum, as when the switch is down.
+    /// The rate and length of the lock's quorum losses, as when the network switch is down.
     package var outages = Hazard(perMonth: 2, median: 120)
-    /// The node crashes; the length is the time until it is back or forgotten.
+    /// The rate of node crashes, and the time until a crashed node is back or forgotten.
     package var deaths = Hazard(perMonth: 0.5, median: 3_600)
     /// How often jobs take a checkpoint; `nil` for never.
     package var checkpointInterval: Double?
@@ -56,7 +56,7 @@ package struct OutageStudy: Sendable {
     private static let sigma = 2.0
     private let lease = LockConfiguration(profile: .lan).leaseLength.seconds
 
-    /// Makes a study with the usual rates.
+    /// Makes a study with the default fault rates.
     package init() {}
 
     /// Simulates jobs of this length; equal seeds give all policies the same initial events.
@@ -101,7 +101,7 @@ package struct OutageStudy: Sendable {
         return (event, Distribution.lognormal(mean: mean, sigma: Self.sigma).draw(using: &random))
     }
 
-    /// How long an event delays a job and idles its core, and whether the job must start over.
+    /// How long a fault delays a job and idles its core, and whether the job must start over.
     private func cost(
         of event: Event, lasting span: Double, atStake work: Double, under policy: Policy
     )

@@ -9,7 +9,7 @@ package enum PauseActivity: String, CaseIterable, Sendable {
     case resumed = "resumed attempts"
     /// A rank resumed after a pause.
     case rankThawed = "ranks resumed after a pause"
-    /// The leader gave up an attempt whose container was frozen.
+    /// The lock's leader dropped an attempt whose container was frozen.
     case dropped = "dropped attempts"
 }
 
@@ -17,13 +17,13 @@ package enum PauseActivity: String, CaseIterable, Sendable {
 ///
 /// Its own random generator leaves the run's other draws unchanged.
 struct PauseWorkload {
-    /// The share of the tasks with `rerun` that pause instead.
+    /// The share of tasks whose partition policy is changed from `rerun` to `pause`.
     private var share = 0.0
     /// The machines that cannot freeze containers.
     private var withoutFreezer: Set<Int> = []
-    /// The attempts that the leader has given up.
+    /// The paused attempts that the lock's leader has dropped.
     var dropped: Set<ContainerID> = []
-    /// The attempts reported as lost while a second machine with the same node key had them.
+    /// The attempts reported as lost while a duplicate of their node still had their containers.
     var disowned: Set<ContainerID> = []
     /// When a program last started.
     var lastStart: Int64 = 0

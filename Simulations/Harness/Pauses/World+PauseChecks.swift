@@ -55,7 +55,7 @@ extension World {
         }
     }
 
-    /// Checks that a node kills a pausable program for a lost claim only if the claim was dropped.
+    /// Checks that a node gives up a running `pause` attempt only if the leader dropped its claim.
     func checkForfeit(of id: ContainerID, on machine: Machine) {
         guard let container = machine.runtime[id], container.onPartition == .pause,
             container.phase == .running, !pauses.dropped.contains(id),

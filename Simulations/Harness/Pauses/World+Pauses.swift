@@ -40,8 +40,9 @@ extension World {
         return true
     }
 
-    /// Lets the pause guard freeze its containers when due; if frozen itself, it dies at its
-    /// deadline.
+    /// Makes the pause guard freeze its containers if the lease is about to end.
+    ///
+    /// A guard that is itself frozen is killed at its deadline instead.
     func pauserDue(_ machine: Machine) {
         guard let deadline = machine.pauser.deadline, machine.pausedUntil <= now else { return }
         let local = machine.clock.local(at: now)
@@ -78,7 +79,7 @@ extension World {
         for id in machine.runtime.ids { tellIfFrozen(id, on: machine) }
     }
 
-    /// Delivers a `pause` or `resume` to the guard, which does not reply while frozen.
+    /// Delivers a `pause` or `resume` to the guard; a frozen guard does not reply.
     func control(_ step: VirtualRuntime.Step, on machine: Machine) {
         guard let command = machine.runtime.takeControl(step) else { return }
         let id = step.id

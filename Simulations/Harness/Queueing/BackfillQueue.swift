@@ -12,25 +12,25 @@ import Model
 /// (IEEE TPDS 2001). Their jobs take any processors of one machine; here each rank must fit on one
 /// worker.
 package struct BackfillQueue: ReferenceScheduler {
-    /// The choices that the algorithm leaves open.
+    /// The options that select a variant of the backfill algorithm.
     package struct Rules: Hashable, Sendable {
         /// Whether, within a priority, the smallest dominant share goes first instead of the oldest
         /// task.
         package var isByShare = false
-        /// How many waiting tasks get a reservation, each on workers of its own; EASY has one.
+        /// How many waiting tasks get a reservation, on separate workers; 1 in standard EASY.
         package var depth = 1
         /// Whether a task goes to the most loaded worker that has room, and not to the least loaded.
         package var packs = false
 
-        /// Makes the rules of plain EASY.
+        /// Makes the options for standard EASY backfill.
         package init() {}
     }
 
     /// Room that is promised to a waiting task.
     private struct Reservation {
-        /// When enough running tasks will have timed out; `nil` if one of them has no timeout.
+        /// When running tasks' timeouts free enough room; `nil` if one of them has no timeout.
         var start: Int64?
-        /// The worker's capacity left over when the reservation starts.
+        /// The worker's capacity that the reserved task will leave unused.
         var spare: Resources
     }
 
@@ -42,7 +42,7 @@ package struct BackfillQueue: ReferenceScheduler {
         /// user.
         var user: Int
         var jobs: [Int] = []
-        /// How many entries the current pass has skipped.
+        /// How many queued tasks the current scheduling pass has skipped.
         var passed = 0
     }
 

@@ -10,17 +10,17 @@ package struct CentralQueue: ReferenceScheduler {
     package enum Order: Sendable {
         /// The oldest task starts first.
         case arrival
-        /// The highest priority, then the user with the smallest dominant share for their weight,
-        /// then the oldest. Nothing is preempted, and waiting does not raise a priority.
+        /// Orders tasks by priority, then by their user's weighted dominant share, then by age.
         ///
-        /// Source: Ghodsi et al., "Dominant Resource Fairness" (NSDI 2011), algorithm 1.
+        /// Nothing is preempted, and waiting does not raise a priority. Source: Ghodsi et al.,
+        /// "Dominant Resource Fairness" (NSDI 2011), algorithm 1.
         case dominantShare
     }
 
     /// The waiting tasks with equal demand, in arrival order; each entry is its task's job index.
     private struct Line {
         var demand: Resources
-        /// The tasks' user; `nil` if the order ignores users.
+        /// The user whose tasks are in this queue; `nil` if the order ignores users.
         var user: Int?
         var jobs = Fifo()
         var numbers = Fifo()

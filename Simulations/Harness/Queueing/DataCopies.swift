@@ -1,4 +1,4 @@
-/// Which worker of a `QueueingSystem` has which data set, and since when; none is ever dropped.
+/// Tracks when each data set reaches each worker of a `QueueingSystem`; no copy is ever deleted.
 struct DataCopies {
     private struct Copy: Hashable {
         let number: Int

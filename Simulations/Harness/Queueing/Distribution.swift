@@ -8,16 +8,18 @@ package enum Distribution: Hashable, Sendable {
     case exponential(mean: Double)
     /// Uniform between two bounds.
     case uniform(Double, Double)
-    /// A heavy tail, cut off: most draws are near `least`, and much of the sum is in few draws
-    /// near `most`. Shapes of 1 to 2 are usual for run times.
+    /// A truncated heavy-tailed distribution between `least` and `most`.
     ///
-    /// Source: Crovella, Harchol-Balter, Murta, "Task assignment in a distributed system" (1998).
+    /// Most draws are small, but a few large ones dominate the sum. Run times usually have shapes
+    /// of 1 to 2. Source: Crovella, Harchol-Balter, Murta, "Task assignment in a distributed
+    /// system" (1998).
     case boundedPareto(shape: Double, least: Double, most: Double)
     /// The logarithm is normally distributed, with a standard deviation of `sigma`.
     case lognormal(mean: Double, sigma: Double)
 
-    /// A bounded Pareto distribution of a given mean, whose largest value is `spread` times the
-    /// least; `spread` above 1.
+    /// A bounded Pareto distribution with the given mean.
+    ///
+    /// `spread` is the ratio of its largest to its smallest value, and must exceed 1.
     package static func heavyTail(shape: Double, mean: Double, spread: Double) -> Distribution {
         let unit = Distribution.boundedPareto(shape: shape, least: 1, most: spread)
         let least = mean / unit.mean

@@ -55,7 +55,7 @@ package struct PlannedJob: Sendable {
     package var services: ArraySlice<Int64>
     /// The job's submitter, as an index into `QueueingSetting.users`.
     package var user: Int
-    /// The data set that a worker must have for its tasks, if any.
+    /// The data set that a worker needs to run the job's tasks, if any.
     package var data: StudyRun.DataSet?
     /// The time limit of the job's tasks, in nanoseconds; none exceeds it.
     package var timeout: Int64?

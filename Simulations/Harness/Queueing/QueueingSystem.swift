@@ -59,8 +59,8 @@ package final class QueueingSystem {
         var free: Resources
         var taskCount = 0
         var waiting = Fifo()
-        /// The worker's running tasks, by deadline and then age; tracked only with a fixed job
-        /// list.
+        /// The worker's running tasks, by deadline and then age; tracked only if `setting.plan` is
+        /// set.
         var running: [Running] = []
     }
 
@@ -216,13 +216,13 @@ package final class QueueingSystem {
     /// On how many workers each task of a job runs at once.
     func nodeCount(of job: Int) -> Int { setting.plan?[jobs[job].number].nodeCount ?? 1 }
 
-    /// What a worker has free.
+    /// A worker's free resources.
     func free(at worker: Int) -> Resources { workers[worker].free }
 
-    /// A worker's running tasks, by deadline and then age; tracked only with a fixed job list.
+    /// A worker's running tasks, by deadline and then age; tracked only if `setting.plan` is set.
     func running(at worker: Int) -> [Running] { workers[worker].running }
 
-    /// The largest share of any resource of all workers that a user's tasks hold now.
+    /// The largest fraction of any cluster resource that a user's tasks hold now.
     package func dominantShare(of user: Int) -> Double { usage.dominantShare(of: user) }
 
     /// Whether a worker could run a task of a job now.
@@ -250,7 +250,7 @@ package final class QueueingSystem {
     /// How many tasks or reservations wait at a worker.
     package func waiting(at worker: Int) -> Int { workers[worker].waiting.count }
 
-    /// A worker's queue length or, if that is 0, its negated number of free slots, as in Sparrow.
+    /// A worker's queue length, or minus its free slots if the queue is empty, as in Sparrow.
     package func lineLength(of worker: Int) -> Int {
         let state = workers[worker]
         return state.waiting.isEmpty ? -Int(state.free.cpuMillis / 1_000) : state.waiting.count

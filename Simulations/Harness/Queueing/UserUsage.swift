@@ -18,7 +18,7 @@ struct UserUsage: Sendable {
         held[user].add(demand, times: Double(count))
     }
 
-    /// The largest share of any resource that a user holds.
+    /// The largest fraction of any cluster resource that a user's tasks hold.
     func dominantShare(of user: Int) -> Double { held[user].shares(of: capacity).dominant }
 }
 
@@ -35,7 +35,7 @@ struct ResourceTotal: Sendable {
         memory += Double(amount.memoryBytes) * factor
     }
 
-    /// Each resource as a fraction of a whole.
+    /// CPU and memory as fractions of their amounts in `whole`.
     func shares(of whole: ResourceTotal) -> ResourceTotal {
         ResourceTotal(cpu: cpu / max(1, whole.cpu), memory: memory / max(1, whole.memory))
     }

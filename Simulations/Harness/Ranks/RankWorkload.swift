@@ -7,13 +7,13 @@ package enum RankActivity: String, CaseIterable, Sendable {
     case rankStarted = "started ranks"
     /// A rank other than 0 started from a checkpoint.
     case rankResumed = "resumed ranks"
-    /// A rank was stopped because its rank 0 was lost.
+    /// A rank was stopped because rank 0 of its task was lost.
     case rankOrphaned = "orphaned ranks"
-    /// Rank 0 released its claim before the start.
+    /// Rank 0 released its claim before the ranks started.
     case abandoned = "abandoned gatherings"
     /// An attempt succeeded on all ranks.
     case complete = "complete attempts"
-    /// An attempt failed, and no rank was lost.
+    /// An attempt failed without any of its ranks being lost.
     case failed = "failed attempts"
     /// Rank 0 exited with an error because another rank was lost, and the attempt counted as lost.
     case lostBehindExit = "losses behind an exit"
@@ -36,10 +36,9 @@ struct RankWorkload {
         var lost: Set<Int> = []
     }
 
-    /// The number of multi-node tasks per node: enough to compete, but few enough to finish in
-    /// time.
+    /// Multi-node tasks per node: enough to compete for room, but few enough to finish in time.
     private static let countPerNode = 3.0
-    /// The most ranks of a task.
+    /// The maximum number of ranks per task.
     private static let countMax = 8
 
     private(set) var isOn = false
@@ -60,7 +59,7 @@ struct RankWorkload {
         random = SeededGenerator(seed: seed ^ 0x7261_6E6B_7321_2121)
     }
 
-    /// Decides whether the run has ranks.
+    /// Decides whether the run has multi-node tasks.
     mutating func draw(for scenario: Scenario) {
         isOn = scenario.features >= .release3 && random.happens(scenario.rankChance)
     }

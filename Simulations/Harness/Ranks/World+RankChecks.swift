@@ -14,7 +14,7 @@ extension World {
         checker.fail("\(machine.name) asked for \(task), but too few nodes have room", at: now)
     }
 
-    /// The lock has granted a task, which may be a rank.
+    /// Records that the lock has granted a task or rank.
     func noteRankGrant(_ task: TaskID) { if ranks.isOn { ranks.granted.insert(task) } }
 
     /// Checks that a rank preempts nothing until the lock has granted all ranks.

@@ -3,7 +3,7 @@ import Model
 
 /// The kept-room and preemption events that a run counts.
 package enum SharingActivity: String, CaseIterable, Sendable {
-    /// A node asked for tasks while it kept room.
+    /// A node requested claims while it kept room for a large task.
     case claimBesideKeptRoom = "claims beside kept room"
     /// A lower-priority task was started in kept room.
     case backfill = "backfills"
@@ -36,11 +36,11 @@ struct SharingWorkload {
     var keptAtClaim: [ContainerID: TaskID] = [:]
     /// The last preemption in favour of a submitter with a smaller share, and its preemptor.
     var lastTurn: (task: TaskID, turn: Turn)?
-    /// Whether all tasks have one priority, so that shares and age decide.
+    /// Whether all tasks have the same priority, so that only shares and age order them.
     private var isLevel = false
     private var random: SeededGenerator
 
-    /// How many tasks per node are made large and long, so that the run still ends in time.
+    /// How many tasks per node are made large and long; few enough for the run to end in time.
     private static let largeCountPerNode = 8.0
 
     /// Seeds a separate generator, so that runs without preemption are unaffected.

@@ -44,7 +44,7 @@ extension World {
         if let kept = sharing.kept[machine.index] { sharing.keptAtClaim[claim] = kept }
     }
 
-    /// Checks a container that the runtime has just been asked to create.
+    /// Checks that a new container fits its node's capacity, and uses kept room only if allowed.
     func checkCapacity(for spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard sharing.isOn else { return }
         sharing.specs[id] = spec

@@ -16,16 +16,16 @@ struct SoftwareWorkload {
     private static let taskShare = 0.3
 
     private var random: SeededGenerator
-    /// Whether the run has software.
+    /// Whether some tasks in the run upload installed folders.
     private(set) var isOn = false
-    /// The machine with another architecture, if any.
+    /// The one machine whose architecture differs from the others', if any.
     private var foreigner: Int?
-    /// The files that each machine lacks, by machine index; installed over time.
+    /// The system files that each machine still lacks, by machine index.
     private var lacking: [Int: [String]] = [:]
     /// The earliest valid grant time for each daemon that lacked a task's data on first seeing it.
     var earliestGrants: [Sight: Int64] = [:]
 
-    /// A key for what one daemon instance knew when it first saw a task.
+    /// A dictionary key that pairs a task with the daemon instance that saw it.
     struct Sight: Hashable {
         let task: TaskID
         let machine: Int
@@ -36,7 +36,7 @@ struct SoftwareWorkload {
         random = SeededGenerator(seed: seed ^ 0x736F_6674_7761_7265)
     }
 
-    /// Decides whether the run has software, and what the machines are like.
+    /// Decides whether tasks upload software, and draws the machines' architectures and files.
     mutating func draw(for scenario: Scenario) {
         isOn = scenario.features >= .release3 && random.happens(scenario.softwareChance)
         guard isOn else { return }

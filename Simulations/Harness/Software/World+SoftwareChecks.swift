@@ -4,7 +4,7 @@ import Model
 
 /// Checks that software runs only on suitable nodes, and that nodes without a task's data wait.
 extension World {
-    /// Checks a container that the runtime has just been asked to create.
+    /// Checks that a new container has its task's software, and that its machine can run it.
     func checkSoftware(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard let wanted = job(owning: id.task)?.spec.software else { return }
         count(.softwareRun)
@@ -56,11 +56,11 @@ extension World {
         guard bytes > 0 else { return }
         let seconds = min(
             bytes / World.fetchBytesPerSecond, scenario.policy.blindDataDelayMax.seconds)
-        // The core rounds down to milliseconds.
+        // Subtract a millisecond, since the core rounds the delay down to milliseconds.
         software.earliestGrants[sight] = now + Int64((seconds - 0.001) * 1e9 / VirtualClock.rateMax)
     }
 
-    /// Checks that a task's first claim does not go to a node before its data delay ends.
+    /// Checks that a node lacking a task's data waits the required time before the first claim.
     func checkDataDelay(ofGrant task: TaskID, to machine: Machine) {
         let sight = SoftwareWorkload.Sight(
             task: task, machine: machine.index, instance: machine.instance)

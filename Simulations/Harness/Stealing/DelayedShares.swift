@@ -17,7 +17,7 @@ struct DelayedShares {
         var origin: Int
         /// When the origin node pushed the change.
         var told: Int64
-        /// The index of the push's delay pattern in `NewsDelays`.
+        /// The index of the sample push in `NewsDelays` whose delays this change uses.
         var pattern: Int
     }
 

@@ -67,7 +67,7 @@ struct LockCluster {
     private var seats: [Seat] = []
     private var queue = EventQueue<Event>()
     private var now: Int64 = -LockCluster.forming
-    /// When the last message arrives on each stream.
+    /// The arrival time of the last message sent on each stream.
     private var arrivals: [UInt64: Int64] = [:]
     private let signatures = SimulatedSignatures()
     private var effects: [LockEffect] = []
@@ -75,7 +75,7 @@ struct LockCluster {
     /// The first unexpected lock effect, if any.
     private(set) var problem: String?
 
-    /// For how many nanoseconds before the study the lock may form.
+    /// The time allowed for the lock to become ready before the study starts, in nanoseconds.
     private static let forming: Int64 = 60_000_000_000
 
     /// Creates a lock for each member; the first one bootstraps the cluster.
@@ -100,7 +100,7 @@ struct LockCluster {
 
     // MARK: Time
 
-    /// When something happens next.
+    /// The time of the next event.
     var nextTime: Int64? { queue.firstTime }
 
     /// Handles the next event; returns its node and the replies that the node received.

@@ -6,9 +6,9 @@ import Model
 /// Writes that arrive during a sync form the next batch, as in `WriteQueue`. Task table changes
 /// share the disk, and may keep it busy.
 struct LockDisk {
-    /// The last queued write.
+    /// The ticket of the last write queued for the next batch.
     private var waiting: LockTicket?
-    /// The last write of the current batch.
+    /// The ticket of the last write in the batch being synced.
     private var underWay: LockTicket?
     /// When the current batch starts; until then, more writes may join it.
     private var begins: Int64 = 0
@@ -33,7 +33,7 @@ struct LockDisk {
         return begins + LockDisk.length(using: &random)
     }
 
-    /// Completes the current batch and returns its last write.
+    /// Completes the current batch, and returns the ticket of its last write.
     mutating func finish() -> LockTicket? { underWay.take() }
 
     /// Starts a batch of all queued writes; returns when it ends, or `nil` if there are none.
@@ -65,8 +65,8 @@ struct LockDisk {
         let perWrite = changes * (least + most) / 2
         let busy = perWrite * exponential(min(perWrite, 50))
         guard random.fraction() < busy / (1 + busy) else { return 0 }
-        // Draw the write's length weighted by length, since a random moment more often falls in a
-        // long write.
+        // Draw a length-biased write duration, since a random moment more often falls in a long
+        // write.
         let squares = least * least + random.fraction() * (most * most - least * least)
         return Int64(random.fraction() * squares.squareRoot() * 1e9)
     }

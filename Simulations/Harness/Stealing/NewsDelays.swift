@@ -15,7 +15,7 @@ struct NewsDelays {
     /// For each sample push, the delay to each node, by ring distance from the origin.
     private var delays: [Int64] = []
 
-    /// The limits on sample pushes, and on their total number of arrivals.
+    /// The caps on the number of sample pushes, and on sample pushes × nodes.
     private static let patternsMax = 512
     private static let arrivalsMax = 1 << 20
 
@@ -39,7 +39,7 @@ struct NewsDelays {
         return delays[pattern * nodeCount + distance]
     }
 
-    /// When a push from the ring's first node reaches each node.
+    /// The delay until each node receives a table update pushed by the ring's first node.
     private static func push(
         through ring: [NodeID], _ delay: DelayRange, using random: inout SeededGenerator
     ) -> [Int64] {

@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// One user's tasks that are unclaimed, or whose claim may not have reached all nodes.
+/// One user's tasks that some node may still see as unclaimed.
 struct OpenTasks {
-    /// The queue that the tasks join on each node.
+    /// The key of the scheduler queue for this user's tasks.
     let key: QueueKey
     /// The fewest cores and least memory that any of the user's tasks requests; `nil` without
     /// tasks.

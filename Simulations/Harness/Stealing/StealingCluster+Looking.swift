@@ -180,7 +180,7 @@ extension StealingCluster {
         return offered
     }
 
-    /// Whether there are several users, so that a blocked task can make nodes claim others early.
+    /// Whether nodes may claim tasks early while another user's task is blocked for lack of room.
     private var mayGoEarly: Bool { open.count > 1 }
 
     /// A user's oldest open tasks that a node knows of, in the order it learned of them.
@@ -226,7 +226,7 @@ extension StealingCluster {
         place(of: node, for: number) < Int(news[number].turn)
     }
 
-    /// How many candidates for a task come before a node.
+    /// A node's stealing rank for a task: the number of nodes whose turn is earlier.
     private func place(of node: Int, for number: Int) -> Int {
         let place = places[node] + Int(news[number].start)
         return place - (place < ring.count ? 0 : ring.count)

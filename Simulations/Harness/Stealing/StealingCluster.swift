@@ -54,7 +54,7 @@ struct StealingCluster {
     var lock: LockCluster
     /// The minimum time that a node waits before requesting a task, by its rank, in nanoseconds.
     let shortestWaits: [Int64]
-    /// The age in nanoseconds by which every node with room has requested a task.
+    /// The age of a task, in nanoseconds, by which every node with room has requested it.
     ///
     /// It is `nil` if the policy does not rank nodes.
     let overdueAfter: Int64?
@@ -62,7 +62,7 @@ struct StealingCluster {
     /// Ended tasks that nodes still keep, in the order of their ends.
     var kept = Fifo()
     var endedCount = 0
-    /// Nodes with a task that is due but lies beyond their stealer's window of oldest tasks.
+    /// Nodes that could claim a task now, if it were within their stealer's window of oldest tasks.
     var stalled: Set<Int32> = []
     /// The fewest cores and least memory that any task requests.
     let leastDemand: Resources
@@ -186,7 +186,7 @@ struct StealingCluster {
                     .heard(Int32(number), node: Int32(node)), at: hearing(of: number, by: node))
             }
         } else {
-            // Make each stalled node scan again when the new task reaches it.
+            // Nodes with a due task beyond their stealer's window rescan when the new task arrives.
             for node in stalled.sorted() {
                 queue.insert(
                     .heard(Int32(number), node: node), at: hearing(of: number, by: Int(node)))
@@ -236,7 +236,7 @@ struct StealingCluster {
         SeededGenerator(seed: Digest.mix(study.seed &+ draw.rawValue << 56, UInt64(number)))
     }
 
-    /// When a node pushes a change that it makes now.
+    /// Schedules the push of a table change that a node makes now, and returns its time.
     ///
     /// A node's pushes are at least an interval apart, including those that relay other nodes'
     /// changes.
@@ -260,7 +260,7 @@ struct StealingCluster {
         TableConfiguration(retention: .zero).pushInterval.nanoseconds
 }
 
-/// When a task's submission and claim are pushed, and how they reach the nodes.
+/// The timing with which a task's submission and claim reach the other nodes.
 struct TaskNews {
     /// The upper half of the task's ID.
     var mark: UInt64
@@ -270,14 +270,14 @@ struct TaskNews {
     var told: Int64
     /// The node at which the task was submitted.
     var origin: Int32
-    /// The rank that the ring's first node has for this task.
+    /// The stealing rank for this task of the node at ring position 0.
     var start: Int32
     /// The task's sequence number at its origin node.
     var sequence: Int32
     /// The first-ranked node, which the origin notifies directly after `firstDelay` nanoseconds.
     var first: Int32
     var firstDelay: Int64
-    /// The rank of the next candidate to check.
+    /// The stealing rank of the next node to consider this task.
     var turn: Int32 = 0
     /// The index of the sample push in `NewsDelays` whose delays the submission uses.
     var pattern: Int32
@@ -285,7 +285,7 @@ struct TaskNews {
     private var holderPlusOne: Int32 = 0
     /// When the holder received the grant.
     private(set) var claimed: Int64 = .max
-    /// When the holder pushed the claim.
+    /// When the holder pushed its claim to the other nodes' tables.
     private(set) var claimTold: Int64 = .max
     var token = FencingToken.zero
 
@@ -315,7 +315,7 @@ struct TaskNews {
     }
 }
 
-/// How many changes of the table there are per second, counted a tenth of a second at a time.
+/// Estimates the task table's changes per second, in windows of a tenth of a second.
 struct ChangeRate {
     private var begin: Int64 = 0
     private var count = 0

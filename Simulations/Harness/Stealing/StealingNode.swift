@@ -17,7 +17,7 @@ struct StealingNode {
     var submissionCount: Int32 = 0
     /// When the node last requested claims.
     var asked: Int64 = 0
-    /// When the node's next pass is due.
+    /// When the node next looks for tasks to steal.
     var wakeAt: Int64 = .max
     /// The time of the node's latest push, which may be in the future.
     var lastPush: Int64 = -1_000_000_000

@@ -16,7 +16,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
     /// Poisson arrivals with a sinusoidal rate, which falls to zero at amplitude 1.
     case diurnal(period: Duration, amplitude: Double)
 
-    /// `regular`, `poisson`, `bursts(size=20)`, `onOff(on=10s, off=30s)` or
+    /// Parses `regular`, `poisson`, `bursts(size=20)`, `onOff(on=10s, off=30s)` or
     /// `diurnal(period=10min, amplitude=0.8)`.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)
@@ -102,7 +102,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         let gaps = Distribution.exponential(mean: interval * on / (on + off))
         var times: [Int64] = []
         var now = 0.0
-        // Choose the first period's kind with the long-run probability of being on.
+        // Start in an "on" period with a probability equal to the share of "on" time.
         var isOn = random.happens(on / (on + off))
         while times.count < count {
             let end =
@@ -119,7 +119,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         return times
     }
 
-    /// Uses thinning: draws jobs at the peak rate, and drops some.
+    /// Draws diurnal arrival times by thinning: it draws jobs at the peak rate, and drops some.
     ///
     /// Source: Lewis, Shedler, "Simulation of nonhomogeneous Poisson processes by thinning" (1979).
     private func diurnal(

@@ -3,7 +3,7 @@ import Model
 
 /// The scheduler under study: a production steal policy, or a reference scheduler.
 package struct Contender: Sendable, StudyValue {
-    /// The two kinds of scheduler.
+    /// Whether a scheduler is a production steal policy or a reference scheduler.
     package enum Kind: Sendable {
         /// The whole production core, with this policy of stealing.
         case policy(StealPolicy)
@@ -13,7 +13,7 @@ package struct Contender: Sendable, StudyValue {
 
     /// The schedulers with which policies are compared.
     package enum Reference: Hashable, Sendable {
-        /// One queue with perfect knowledge: `CentralQueue`.
+        /// A central queue that knows all free capacity: `CentralQueue`.
         case central
         /// One queue, ordered by priority and then by Dominant Resource Fairness.
         case centralDRF
@@ -42,7 +42,7 @@ package struct Contender: Sendable, StudyValue {
         text = policy.name
     }
 
-    /// A name of a policy or of a reference scheduler, with arguments.
+    /// Parses the name of a policy or reference scheduler, with its arguments.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)
         var arguments = Arguments(call: call)

@@ -13,7 +13,7 @@ struct FairShares {
     /// Shares that differ by less than this count as equal.
     private static let tolerance = 1e-9
 
-    /// Divides a cluster among users, who ask for the given fractions of it.
+    /// Computes fair shares for users whose `demands` are given as fractions of the cluster.
     init(of users: [StudyUser], demands: [ResourceTotal]) {
         self.demands = demands
         shares = users.map { _ in 0 }

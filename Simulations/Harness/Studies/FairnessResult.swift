@@ -44,7 +44,7 @@ package struct FairnessResult: Sendable {
 
 /// One user's resource shares and waits, from the end of the warm-up to the last submission.
 package struct UserShare: Hashable, Sendable {
-    /// The user.
+    /// The user's name.
     package var name: String
     /// The user's entitlement relative to other users.
     package var weight: Double

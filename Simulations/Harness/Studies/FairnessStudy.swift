@@ -9,7 +9,7 @@ package struct FairnessStudy: Sendable {
     package var seed: UInt64 = 1
     /// The scheduler under study.
     package var policy = Contender(.proportional())
-    /// How much of the production core the run drives.
+    /// How much of the production core is simulated.
     package var fidelity = Fidelity.whole
     /// How many machines there are.
     package var nodeCount = 50
@@ -33,7 +33,7 @@ package struct FairnessStudy: Sendable {
     package var meanService: Duration = .seconds(8)
     /// The distribution of run times.
     package var service = ServiceShape.exponential
-    /// A job's timeout is from 1 to this many times its run time; 0 for no timeouts.
+    /// The largest ratio of a job's random timeout to its run time; 0 for no timeouts.
     package var timeoutFactor = 0.0
     /// How many tasks a job has; they are submitted together.
     package var tasksPerJob = 1
@@ -103,7 +103,7 @@ package struct FairnessStudy: Sendable {
         self.load = load
     }
 
-    /// How many tasks are drawn.
+    /// How many random tasks the study generates.
     package var drawnTaskCount: Int {
         max(taskCount, min(tasksPerNode * nodeCount, FairnessStudy.taskCountMax))
     }

@@ -1,12 +1,12 @@
-/// How much of the production core a policy's run drives.
+/// How much of the production core a study simulates.
 package enum Fidelity: String, CaseIterable, Sendable, StudyValue {
     /// The whole core on every node; each has a full task table, so cost grows as nodes × tasks.
     case whole
-    /// Only stealing and the lock; table replication is modelled as a delay that matches the whole
-    /// core, and nothing fails.
+    /// Simulates only stealing and the lock, without faults; table replication is modelled as a
+    /// delay that matches the whole core's.
     case stealing
 
-    /// `whole` or `stealing`.
+    /// Parses `whole` or `stealing`.
     package init(text: String) throws(StudyError) {
         guard let value = Fidelity(rawValue: text) else {
             throw StudyError("unknown fidelity '\(text)'; use whole or stealing")
@@ -17,7 +17,7 @@ package enum Fidelity: String, CaseIterable, Sendable, StudyValue {
     /// The fidelity's name.
     package var text: String { rawValue }
 
-    /// The note that reports show for runs that do not drive the whole core.
+    /// The note that reports show for runs that simulate only part of the core.
     static let note =
         "Fidelity stealing: every node runs the production scheduler and lock. Replication of the task "
         + "table is modelled as a delay that matches the whole core. No faults are injected."

@@ -1,6 +1,6 @@
 package import Model
 
-/// Records for how long the ranks of a study's tasks hold their room before their programs start.
+/// Records how long the ranks of a study's tasks reserve resources before their programs start.
 package struct GatheringLog {
     private struct Place: Hashable {
         var rank: TaskID
@@ -35,12 +35,12 @@ package struct GatheringLog {
         waiting[place] = token.map { ($0, now) }
     }
 
-    /// A program has started.
+    /// Records that a rank's program has started.
     package mutating func began(_ rank: TaskID, on node: Int, at now: Int64) {
         endHold(Place(rank: rank, node: node), at: now)
     }
 
-    /// A program has ended.
+    /// Records that a rank's program has ended.
     mutating func ended(_ rank: TaskID) { unfinished.remove(rank) }
 
     /// The task that a rank belongs to; `nil` for a task on one node.

@@ -43,7 +43,7 @@ extension Measure {
         return (Format.fixed(mean, digits), "± \(Format.fixed(half, digits))", suffix)
     }
 
-    /// An estimate in a line of text.
+    /// Formats an estimate as plain text: mean, margin and unit.
     func plain(_ estimate: Estimate) -> String {
         let text = text(estimate)
         return text.mean + (text.margin.isEmpty ? "" : " ") + text.margin + text.unit

@@ -13,7 +13,7 @@ package enum ServiceShape: Hashable, Sendable, StudyValue {
     /// The logarithm is normally distributed, with this standard deviation.
     case lognormal(sigma: Double)
 
-    /// `constant`, `exponential`, `uniform`, `pareto(shape=1.5, spread=1000)` or
+    /// Parses `constant`, `exponential`, `uniform`, `pareto(shape=1.5, spread=1000)` or
     /// `lognormal(sigma=1)`.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)

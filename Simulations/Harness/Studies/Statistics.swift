@@ -53,10 +53,10 @@ package enum Statistics {
         return weighted / (count * sum)
     }
 
-    /// The mean wait in a single queue for `servers` servers, in mean service times; no scheduler
-    /// without knowledge of the future beats it on average.
+    /// The mean wait in a single queue for `servers` servers, in mean service times.
     ///
-    /// Source: Erlang's C formula for M/M/c; `load` in 0 ..< 1.
+    /// No scheduler beats it on average without knowing the future. Source: Erlang's C formula for
+    /// M/M/c; `load` in 0 ..< 1.
     package static func idealWait(servers: Int, load: Double) -> Double {
         guard servers > 0, load > 0, load < 1 else { return 0 }
         let offered = load * Double(servers)

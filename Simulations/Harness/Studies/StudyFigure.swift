@@ -22,7 +22,7 @@ package struct StudyFigure: Hashable, Sendable {
 
     /// A parameter, or one parameter divided by another.
     package struct Quotient: Hashable, Sendable {
-        /// The parameter.
+        /// The name of the parameter in the numerator.
         package var name: String
         /// The parameter to divide by, if any.
         package var divisor: String?
@@ -78,8 +78,8 @@ package struct StudyFigure: Hashable, Sendable {
         only.first { $0.name == dimension.name }?.values ?? dimension.values
     }
 
-    /// The value combinations of swept parameters that are not axis, rows or series; one per
-    /// drawing.
+    /// The value combinations that each get a drawing: those of the swept parameters not used as an
+    /// axis, rows or series.
     package func facets(of plan: StudyPlan) -> [[StudyPlan.Setting]] {
         plan.dimensions.filter { !placed.contains($0.name) }.reduce([[]]) { facets, dimension in
             facets.flatMap { facet in

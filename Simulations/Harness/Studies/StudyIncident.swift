@@ -2,7 +2,7 @@ import Model
 
 /// A fault that affects some machines during a study.
 package struct StudyIncident: Hashable, Sendable, StudyValue {
-    /// What happens.
+    /// The kinds of fault that a study can inject.
     package enum Kind: Hashable, Sendable {
         /// The machines stop, with all that they run; they come back with their disks.
         case loss
@@ -12,7 +12,7 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
         case partition
     }
 
-    /// What happens.
+    /// The kind of fault.
     package var kind: Kind
     /// The start time, counted from the beginning of submissions.
     package var start: Duration
@@ -21,7 +21,7 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
     /// How long the fault lasts; zero means for ever.
     package var length: Duration
 
-    /// `loss(at=60s, share=0.1, for=0s)`, `slow(…, speed=0.5)` or `partition(…)`.
+    /// Parses `loss(at=60s, share=0.1, for=0s)`, `slow(…, speed=0.5)` or `partition(…)`.
     package init(text: String) throws(StudyError) {
         var call = try CallText(text)
         let longest = Duration.seconds(864_000)

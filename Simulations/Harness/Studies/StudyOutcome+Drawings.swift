@@ -19,7 +19,7 @@ extension StudyOutcome {
 
     // MARK: Series
 
-    /// The cells drawn in one colour.
+    /// The parameter combinations that form one series, drawn in one colour.
     private struct Group {
         var name: String
         var style: Int
@@ -203,7 +203,7 @@ extension StudyPlan {
         dimensions.first { $0.name == name }?.values ?? []
     }
 
-    /// A parameter's value in a cell, whether swept, fixed or default.
+    /// A parameter's swept, fixed or default value in one combination of the study.
     func value(of name: String, in cell: StudyOutcome.Cell) -> String? {
         cell.value(of: name) ?? parameters.last { $0.name == name }?.value
             ?? FairnessStudy.parameters.first { $0.name == name }?.usual

@@ -13,11 +13,11 @@ package struct StudyOutcome: Sendable {
         }
     }
 
-    /// What was planned.
+    /// The study's plan.
     package var plan: StudyPlan
     /// A digest of the simulator's behaviour (`StudyTrial.behaviour`).
     package var behaviour: UInt64
-    /// All combinations, in the plan's order.
+    /// The runs for each combination of swept values, in the plan's order.
     package var cells: [Cell]
     /// The half-width of a confidence interval in standard deviations, by sample count.
     private var factors: [Int: Double] = [:]

@@ -1,4 +1,4 @@
-/// A study: a question, what is run to answer it, and what is shown of the answer.
+/// A study's plan: its question, the runs that answer it, and the results to show.
 package struct StudyPlan: Sendable {
     /// A name and its unparsed value.
     package struct Setting: Hashable, Sendable {
@@ -52,7 +52,7 @@ package struct StudyPlan: Sendable {
     package var firstSeed: UInt64 = 1
     /// How many seeds there are.
     package var seedCount = 1
-    /// What the tables show.
+    /// The measures that the report's tables show.
     package var measures: [Measure]
     /// What is plotted.
     package var figures: [StudyFigure] = []

@@ -2,7 +2,7 @@ extension StudyReport {
     /// How many measures stand side by side in one table.
     private static let columnsMax = 6
 
-    /// All numbers that the plan asks for, and what they mean.
+    /// The HTML tables of the plan's measures, with an explanation of each measure.
     var tables: String {
         let measures = outcome.plan.measures.filter { measure in
             outcome.cells.contains { outcome.estimate(of: measure, in: $0) != nil }
@@ -29,7 +29,6 @@ extension StudyReport {
             """
     }
 
-    /// Produces the text of a table cell, if any.
     private typealias Entry = (Measure, StudyOutcome.Cell) -> String?
 
     /// The tables of all measures relative to the baseline.

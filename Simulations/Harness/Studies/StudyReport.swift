@@ -11,7 +11,7 @@ package struct StudyReport: Sendable {
     package struct Figure: Sendable {
         /// The figure's definition.
         package var plan: StudyFigure
-        /// One drawing per facet, with its heading.
+        /// One drawing and its heading per combination of the swept values that are not plotted.
         package var drawings: [(facet: String, drawing: Drawing)]
     }
 
@@ -93,7 +93,7 @@ package struct StudyReport: Sendable {
 
     /// The contents of `results.json`.
     package struct Summary: Codable, Sendable {
-        /// An estimate; its bounds need at least two seeds.
+        /// A mean with its confidence interval, which needs at least two seeds.
         package struct Interval: Codable, Sendable {
             /// The mean over seeds.
             package var mean: Double
@@ -135,11 +135,11 @@ package struct StudyReport: Sendable {
         package var parameters: [String: String]
         /// What was replayed of each trace, and what was left out or changed.
         package var notes: [String]?
-        /// The policy that others are compared with.
+        /// The policy that the other policies are compared with.
         package var baseline: String?
         /// The confidence level of the intervals.
         package var confidence: Double
-        /// All combinations.
+        /// The results for each combination of swept values.
         package var cells: [Cell]
     }
 
@@ -163,7 +163,7 @@ package struct StudyReport: Sendable {
             .joined(separator: "\"\"") + "\""
     }
 
-    /// A title as a part of a file's name.
+    /// Converts a title for use in a file name.
     private static func slug(_ title: String) -> String {
         let words = title.lowercased().split { !($0.isASCII && ($0.isLetter || $0.isNumber)) }
         return words.joined(separator: "-")

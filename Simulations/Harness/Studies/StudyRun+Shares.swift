@@ -4,7 +4,7 @@ import Model
 extension StudyRun {
     // MARK: Users
 
-    /// What each user's tasks held of the cluster, from the end of the warm-up to the last submission.
+    /// Each user's mean cluster share, from the end of the warm-up to the last submission.
     var heldShares: [ResourceTotal] { meanShares(spans.lazy.map { ($0.task, $0.from, $0.to) }) }
 
     /// Each user's mean share of the cluster after the warm-up, if tasks ran at the given times.

@@ -8,7 +8,7 @@ extension StudyRun {
         package var victim: Int
         /// The task for which the victim was stopped.
         package var winner: Int
-        /// When the stop began.
+        /// When the node began to stop the victim.
         package var time: Int64
 
         /// Makes a preemption.
@@ -19,7 +19,7 @@ extension StudyRun {
         }
     }
 
-    /// The time within which two users preempting each other counts as a reversal.
+    /// If two users preempt each other within this time, that counts as a reversal.
     ///
     /// It is longer than the ten minutes for which the core protects a task that has just started.
     static let reversalWindow: Duration = .seconds(900)

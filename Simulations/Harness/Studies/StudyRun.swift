@@ -59,9 +59,9 @@ package struct StudyRun: Sendable {
 
     /// One execution of a task on a node, until it ends or the node fails.
     package struct Span: Hashable, Sendable {
-        /// The node.
+        /// The index of the node that ran the task.
         package var node: Int
-        /// The task.
+        /// The index of the task that ran.
         package var task: Int
         /// When the program started.
         package var from: Int64
@@ -94,7 +94,7 @@ package struct StudyRun: Sendable {
         /// Whether packets were counted; if not, the results omit the measures of network traffic.
         package var countsMessages = true
 
-        /// Makes zero costs.
+        /// Makes costs with all counts at zero.
         package init() {}
 
         static func - (left: Costs, right: Costs) -> Costs {
@@ -111,14 +111,14 @@ package struct StudyRun: Sendable {
 
     /// A period in which a node was down.
     package struct Absence: Hashable, Sendable {
-        /// The node.
+        /// The index of the node that was down.
         package var node: Int
         /// When the node went down.
         package var from: Int64
-        /// When the node came back.
+        /// When the node came back up.
         package var to: Int64
 
-        /// Makes an absence.
+        /// Makes a record of a node's downtime.
         package init(node: Int, from: Int64, to: Int64) {
             self.node = node
             self.from = from

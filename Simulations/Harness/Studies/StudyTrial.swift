@@ -5,7 +5,7 @@ import Model
 package struct StudyTrial: Sendable {
     /// The index of the trial's combination of swept values.
     package var cell: Int
-    /// What is run.
+    /// The parameters of the trial's run.
     package var study: FairnessStudy
     /// A digest of the recorded workload that the trial replays, if it replays one.
     package var trace: UInt64

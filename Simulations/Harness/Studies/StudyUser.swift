@@ -24,7 +24,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
     /// On how many nodes each of the user's tasks runs; `cpus` and `memory` are for each of them.
     package var nodeCount = 1
 
-    /// Makes a user whose tasks use the study's values.
+    /// Makes a user whose tasks have the study's default size and run time.
     package init(_ name: String, weight: Double = 1, share: Double = 1) {
         self.name = name
         self.weight = weight

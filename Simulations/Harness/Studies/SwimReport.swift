@@ -2,11 +2,11 @@
 package struct SwimRow: Sendable {
     /// How the measurement compares with theory.
     package enum Verdict: String, Sendable {
-        /// Within ten per cent of theory.
+        /// The measurement is within ten per cent of the theoretical value.
         case met
-        /// Significantly outside the tolerance, or samples are missing.
+        /// The measurement is significantly outside the tolerance, or has too few samples.
         case missed
-        /// Outside the tolerance, but perhaps by chance.
+        /// The measurement is outside the tolerance, but perhaps only by chance.
         case vague
         /// There is no theoretical value to compare with.
         case none
@@ -20,13 +20,13 @@ package struct SwimRow: Sendable {
     package var theory: Double?
     /// The measured mean, with its 95 % confidence interval.
     package var ours: Estimate
-    /// The required number of samples.
+    /// The fewest samples that the row needs to pass.
     private var wanted = 0
 
     /// The allowed relative deviation from theory.
     package static let tolerance = 0.1
 
-    /// Makes a row from several samples; with fewer than `wanted`, its verdict is `missed`.
+    /// Makes a row from several samples; its verdict is `missed` if there are fewer than `wanted`.
     package init(
         _ name: String, unit: String, theory: Double?, samples: [Double], of wanted: Int = 0
     ) {

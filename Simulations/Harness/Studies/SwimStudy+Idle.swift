@@ -2,7 +2,7 @@ import Gossip
 import ProtocolInspection
 import Model
 
-/// The parts of the study that measure an idle cluster, and one with packet loss.
+/// The experiments on an idle cluster, with and without packet loss.
 extension SwimStudy {
     /// What a node has sent.
     private struct Sent {

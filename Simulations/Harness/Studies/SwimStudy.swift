@@ -19,15 +19,15 @@ package struct SwimStudy: Sendable {
     /// The membership protocol's timing settings.
     package var configuration = GossipConfiguration(profile: .lan)
 
-    /// One part of the study.
+    /// One experiment of the membership study.
     package enum Part: String, Sendable, CaseIterable {
         /// Packet load and time to the first probe, in an idle cluster.
         case idle
-        /// Nodes that join.
+        /// The experiment in which nodes join.
         case joins
-        /// Nodes that leave.
+        /// The experiment in which nodes leave.
         case leaves
-        /// Nodes that fail.
+        /// The experiment in which nodes fail.
         case failures
         /// Probes of healthy nodes that fail through packet loss.
         case losses
@@ -35,7 +35,7 @@ package struct SwimStudy: Sendable {
 
     /// The packet loss rate in the `losses` part of the study.
     static let loss = 0.3
-    /// The most nodes used to study packet loss; the result does not depend on their number.
+    /// The cap on nodes in the packet loss experiment, whose result is independent of cluster size.
     static let lossyNodesMax = 64
     /// How many members a leaving node notifies directly, as in `Membership`.
     static let leaveMessagesMax = 64
@@ -51,7 +51,7 @@ package struct SwimStudy: Sendable {
     var theory: SwimTheory { SwimTheory(count: nodeCount, configuration: configuration) }
     var period: Duration { configuration.probeInterval }
 
-    /// Measures one part.
+    /// Runs one experiment of the study, and returns its measurements.
     package func rows(of part: Part) -> [SwimRow] {
         switch part {
         case .idle: idleRows()

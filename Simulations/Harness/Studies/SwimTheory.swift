@@ -23,10 +23,10 @@ struct SwimTheory {
     /// the failure: e/(e − 1) for many members.
     var periodsToProbe: Double { 1 / (1 - unprobedShare(after: 1)) }
 
-    /// Mean seconds until a member's first probe, in continuous time with random probes.
+    /// The mean seconds until a member is first probed, if probes occur at random times.
     var secondsToProbe: Double { configuration.probeInterval.seconds }
 
-    /// The length in seconds of a suspicion that others confirm, as for a dead member.
+    /// The suspicion timeout in seconds when other members confirm the suspicion.
     var secondsOfSuspicion: Double {
         let decades = logarithm(Double(count)) / logarithm(10)
         return configuration.probeInterval.seconds * configuration.suspicionFactor

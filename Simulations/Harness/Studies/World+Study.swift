@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// What happens to machines in a study.
+/// The start or end of a machine fault in a study.
 enum StudyStep {
     /// An incident begins.
     case begin(StudyIncident, [Int])
@@ -27,8 +27,8 @@ extension World {
         case .reference(let reference): reference.perform(study, &run)
         }
         if workload.hasRanks {
-            // Skip fair waits and central shares: the reference queues that compute them do not
-            // support multi-node tasks.
+            // Skip the comparisons with a central queue, whose schedulers do not support multi-node
+            // tasks.
             run.joinRanks()
         } else {
             run.fairWaits = workload.fairWaits(study)
@@ -134,8 +134,7 @@ extension World {
         }
     }
 
-    /// Logs whether a node holds a claim for a rank that has not started, as the node's own table
-    /// shows it.
+    /// Logs whether a node's own table shows it holding a claim on a rank that has not started.
     func noteHold(of rank: TaskID, on machine: Machine) {
         guard log.gatherings.task(of: rank) != nil, let node = machine.node else { return }
         let own = node.task(rank)?.attempts.last { $0.node == node.id && $0.phase < .running }

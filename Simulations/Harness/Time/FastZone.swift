@@ -9,7 +9,7 @@ import Model
 struct FastZone {
     /// The name by which schedules refer to this time zone.
     static let name = "Simulation/Fast"
-    /// The zone's UTC offset before its first step, low enough to allow `stepsMax` steps forward.
+    /// The zone's initial UTC offset, low enough to allow `stepsMax` forward jumps.
     private static let firstOffsetSeconds = -12 * 3_600
     private static let stepsMax = 1_500
 
@@ -17,13 +17,14 @@ struct FastZone {
     let period: Duration
     /// The zone's rules, in the form that nodes are given.
     let rules: ZoneRules
-    /// Each offset with the time at which it starts, in order.
+    /// Each UTC offset with the time at which it takes effect, in order.
     private let steps: [(at: WallTime, offsetSeconds: Int)]
-    /// When clocks are put back, and the minutes that they show again; `nil` if they never are.
+    /// When clocks are put back, and which minutes then repeat; `nil` if that never happens.
     let fold: (at: WallTime, minutes: ClosedRange<Int64>)?
 
-    /// Draws a zone whose clocks keep jumping forward for `span`; each daylight saving change has
-    /// an even chance of falling within the first `early`.
+    /// Makes a random zone whose clocks keep jumping forward for `span`.
+    ///
+    /// Each daylight saving change has an even chance of occurring within `early` of `start`.
     init(
         from start: WallTime, span: Duration, early: Duration, periodMin: Duration,
         using random: inout SeededGenerator
@@ -51,9 +52,9 @@ struct FastZone {
             })
     }
 
-    /// The latest minute that local clocks have shown or jumped over; computed without `ZoneRules`.
+    /// The latest local minute that the zone has reached by `time`, computed without `ZoneRules`.
     ///
-    /// With `sinceFold`, minutes shown before the clocks were put back do not count.
+    /// With `sinceFold`, minutes reached before the clocks were put back do not count.
     func latestMinute(at time: WallTime, sinceFold: Bool = false) -> Int64 {
         var offset = Int64(FastZone.firstOffsetSeconds) * 1_000
         var shown = Int64.min

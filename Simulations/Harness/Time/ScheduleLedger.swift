@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Tracks one schedule: its client's actions, and its runs as containers and the lock show them.
+/// Records one schedule's client actions, and the runs observed in containers and in the lock.
 ///
 /// Runs are numbered by their due minute, a multiple of `interval`. If the schedule runs again when
 /// clocks are put back, `shift` is added from then on, to keep the numbers unique.
@@ -89,7 +89,7 @@ struct ScheduleLedger {
         return zone.latestMinute(at: time, sinceFold: true) + Self.shift
     }
 
-    /// The time at which the minute `due` becomes due, which must be within a day of `time`.
+    /// When the minute numbered `due` begins; that must be within a day of `time`.
     func instant(of due: Int64, near time: WallTime) -> WallTime {
         var (early, late) = (time.milliseconds - 86_400_000, time.milliseconds + 86_400_000)
         while late - early > 1 {
@@ -108,7 +108,7 @@ struct ScheduleLedger {
             .first { exists($0) && !ended.contains($0) && !isSkipped($0) }
     }
 
-    /// The runs that a skip of the run at `due` covers.
+    /// The due minutes of the runs that `skip` covers, starting at `due`.
     func dues(coveredBy skip: RunSkip, from due: DueTime) -> ClosedRange<Int64> {
         var last = due
         last.minute.value += Int64(skip.count - 1) * interval
@@ -119,7 +119,7 @@ struct ScheduleLedger {
         return minute(of: due)...(repeated.upperBound + Self.shift)
     }
 
-    /// Whether `due` numbers a real minute; the numbering has a gap where clocks are put back.
+    /// Whether `due` is a valid minute number; the numbering has a gap where clocks are put back.
     private func exists(_ due: Int64) -> Bool {
         repeated.map { due <= $0.upperBound || due >= $0.lowerBound + Self.shift } ?? true
     }

@@ -20,11 +20,12 @@ package struct ScheduleSoak {
     private static let valuesMargin = 1_000
     /// The minimum length of a soak.
     ///
-    /// Each run sets a ten-minute timer, and the first of these must fire in the soak's first half.
+    /// Each scheduled run sets a ten-minute timer, and the first must fire in the soak's first
+    /// half.
     private static let checkTimeMin: Duration = .seconds(1_500)
     /// How long a run may take.
     private static let runTimeMax: Duration = .seconds(10)
-    /// How long ended runs are kept, and (`keptAtLeast`) the minimum if the history is full.
+    /// How long ended runs are kept: `retention`, or `keptAtLeast` if the history is full.
     ///
     /// Both are scaled down, from a week and an hour, so that a short soak reaches a steady state.
     private static let retention: Duration = .seconds(300)

@@ -10,19 +10,19 @@ package enum TimeActivity: String, Sendable, CaseIterable {
     case runStarted
     /// A scheduled run has started again, as a new attempt.
     case runRestarted
-    /// A run has started for a minute that clocks show for the second time.
+    /// A scheduled run started in a minute that repeats because clocks were put back.
     case runRepeated
     /// A run has started while an earlier one still runs, which its schedule allows.
     case runOverlapped
     /// A run was lost with its node.
     case runLost
-    /// A run that a client asked for has started.
+    /// A run of a schedule that a client triggered manually has started.
     case manualRunStarted
     /// Runs were skipped because their schedule was paused.
     case skippedPaused
     /// Runs were skipped because an earlier one had not ended.
     case skippedOverlap
-    /// Runs were skipped because a later one was due.
+    /// Scheduled runs were skipped because a later run was already due.
     case skippedMissed
     /// A run was skipped because its deadline had passed.
     case skippedDeadline

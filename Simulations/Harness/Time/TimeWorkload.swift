@@ -2,7 +2,7 @@ import Model
 
 /// Draws a run's schedules, start times and wrong clocks.
 ///
-/// It has its own random generator, so that runs without timed work are unaffected.
+/// It has its own random generator, so that runs without these are unaffected.
 struct TimeWorkload {
     /// A scheduled event of the workload.
     enum Step {
@@ -16,20 +16,20 @@ struct TimeWorkload {
 
     /// The generator for all random choices about clocks, schedules and start times.
     var random: SeededGenerator
-    /// The schedules' zone; `nil` in a run without timed work.
+    /// The schedules' time zone; `nil` in a run without schedules and start times.
     var zone: FastZone?
     var schedules: [ScheduleLedger] = []
-    /// The schedule of each run that some node has a record of, and the run's spec.
+    /// The schedule index and spec of each scheduled run that is in some node's table.
     var runs: [TaskID: (schedule: Int, spec: TaskSpec)] = [:]
     /// The machines whose clocks jump.
     private(set) var wrongClocks: [Int] = []
     /// Whether most clocks may be wrong, by up to `majorityError`.
     private var isMajorityWrong = false
 
-    /// The most that a correct clock is ahead.
+    /// How far a correct wall clock may be ahead of true time.
     static let rightSkewMax: Duration = .milliseconds(500)
     private static let majorityError: Duration = .seconds(20)
-    /// Clock errors: within the nodes' tolerance, beyond it, an hour and a year.
+    /// The wall clock errors to inject, from one that nodes tolerate up to a year.
     private static let errorSeconds = [8, 15, 90, 3_600, 365 * 86_400]
     private static let delayedShare = 0.08
 
@@ -37,7 +37,7 @@ struct TimeWorkload {
         random = SeededGenerator(seed: Digest.mix(Digest.mix(Digest.start, 3), seed))
     }
 
-    /// The largest error of the majority of the clocks, not counting drift.
+    /// The error bound that a majority of the wall clocks stays within, not counting drift.
     var errorOfMost: Duration {
         guard !wrongClocks.isEmpty else { return .zero }
         return isMajorityWrong ? TimeWorkload.majorityError : TimeWorkload.rightSkewMax
@@ -45,7 +45,7 @@ struct TimeWorkload {
 
     // MARK: Clocks
 
-    /// Chooses the machines with wrong clocks: a minority, or now and then all.
+    /// Chooses which machines have wrong clocks: usually a minority, occasionally all.
     mutating func drawWrongClocks(among count: Int) {
         isMajorityWrong = random.happens(0.15) || count < 3
         let wrongCount = isMajorityWrong ? count : 1 + random.index(below: (count - 1) / 2)

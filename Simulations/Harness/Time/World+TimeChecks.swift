@@ -6,9 +6,9 @@ import ProtocolInspection
 
 @testable import Reports
 
-/// Checks the invariants of timed work against true time, containers and the lock's closes.
+/// Checks schedules and start times against true time, containers and the lock's closes.
 extension World {
-    /// The allowed deviation from true time: the error of most clocks, plus drift.
+    /// The allowed deviation from true time: the error bound of a majority of clocks, plus drift.
     private var slack: Duration {
         timed.errorOfMost + .milliseconds(faults.has(.drift) ? 1_000 : 5) * scenario.absenceScale
     }
@@ -26,7 +26,7 @@ extension World {
 
     // MARK: Records
 
-    /// Notes a run when the first node has a record of it.
+    /// Records a scheduled run when it first appears in any node's table.
     func noteRun(_ task: TaskID, on machine: Machine) {
         guard timed.zone != nil, timed.runs[task] == nil, job(owning: task) == nil,
             let spec = machine.node?.ask({ $0.spec(of: task) }),
@@ -190,11 +190,11 @@ extension World {
 
     // MARK: After the faults
 
-    /// Describes a schedule that has not fired and ended, or a run that has not ended, if any.
+    /// Describes a schedule or scheduled run that is still unfinished, if any.
     func unsettledSchedule(among present: [Machine]) -> String? {
         for schedule in timed.schedules where arrayChecker.close(of: schedule.id) == nil {
-            // The nodes may lack a schedule if its disks were lost, or if an absent node with an
-            // older version kept it from being added.
+            // The nodes may lack a schedule if the disks that held it were lost, or if an absent
+            // node with an older version kept it from being added.
             let isExcused = !absentees.isEmpty || schedule.acknowledged != nil && hasLost(schedule)
             if isExcused, present.allSatisfy({ status(of: schedule, on: $0) == nil }) { continue }
             let state =

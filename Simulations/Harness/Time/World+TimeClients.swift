@@ -28,7 +28,7 @@ extension World {
             queue.insert(.time(.tend(number)), at: schedule.addAt)
         }
         guard faults.has(.skew) else { return }
-        // Keep the general skew small: if every machine had a large one, no clocks would agree.
+        // Keep the skew of the correct clocks small, or no clocks would agree.
         faults.wallSkewMax = TimeWorkload.rightSkewMax
         setClocksRight()
         timed.drawWrongClocks(among: machines.count)

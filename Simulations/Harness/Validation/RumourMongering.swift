@@ -11,9 +11,9 @@ package import Model
 package struct RumourMongering: Sendable {
     /// How many sites there are.
     package var siteCount: Int
-    /// After how many consecutive needless pushes a site stops: k, 1 or more.
+    /// The number of consecutive needless pushes after which a site stops spreading (k ≥ 1).
     package var patience: Int
-    /// Whether sites use the replies; if not, every push counts as needless.
+    /// Whether a site learns if its peer needed the rumour; if not, every push counts as needless.
     package var hasFeedback = true
 
     /// The result of spreading one rumour.

@@ -1,13 +1,13 @@
 import Cluster
 package import Model
 
-/// Nodes that want the same task, and do not see each other's claims at once.
+/// Models nodes that race to claim one task, and see each other's claims only after a delay.
 package struct ClaimRace: Sendable {
     /// How many nodes have room for the task.
     package var contenders: Int
     /// How long a claim takes to reach the other nodes.
     package var latency: Duration
-    /// How long a node waits, by its policy.
+    /// Draws how long a node waits before it requests the claim.
     package var wait: @Sendable (inout SeededGenerator) -> Duration
 
     /// Makes a race.

@@ -4,7 +4,7 @@ extension Validation {
     /// How many runs and jobs are simulated.
     private struct Effort {
         var runs: Int
-        /// Jobs per run that are not counted, since the system was empty at first.
+        /// How many initial jobs of each run are ignored, because the system starts empty.
         var warmUp: Int
         var counted: Int
     }
@@ -115,7 +115,7 @@ extension Validation {
                 let effort = Effort(runs: 10, warmUp: 3_000, counted: 8_000)
                 ours = replicate(effort.runs, seed: seed) { measure(400, row.load, $0, effort) }
             } else {
-                // Warm-up and measurement each last longer than any system needs to stabilise.
+                // Make the warm-up and the measurement each long enough to reach a steady state.
                 let span = row.load < 0.97 ? 600.0 : 3_000.0
                 let sizes = [500, 1_000].map { workers in
                     let jobs = Int(span * Double(workers))
@@ -133,7 +133,7 @@ extension Validation {
         }
     }
 
-    /// The allowed interval width; it grows near load 1, where samples are more correlated.
+    /// The widest acceptable confidence interval; wider near load 1, where samples correlate more.
     private static func endlessWidthMax(_ scale: ValidationScale, load: Double) -> Double {
         if scale == .small { return 0.08 }
         return load < 0.93 ? 0.04 : load < 0.97 ? 0.05 : 0.11
@@ -234,8 +234,10 @@ extension Validation {
         },
     ]
 
-    /// Response times as Sparrow's authors measured them: start empty, stop when as many jobs as
-    /// there are workers have fully started, and count only jobs that arrived after half a second.
+    /// Measures job response times as Sparrow's authors did, starting from an empty system.
+    ///
+    /// It stops once one job per worker has fully started, and ignores jobs that arrived in the
+    /// first half second.
     private static func firstJobs(
         _ setting: QueueingSetting, by scheduler: some ReferenceScheduler
     ) -> [Double] {

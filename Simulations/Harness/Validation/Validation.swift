@@ -10,25 +10,25 @@ package enum ValidationScale: String, Hashable, Sendable, CaseIterable {
 
 /// Deliberate errors in a model; validation must catch each.
 package enum ModelMutation: String, Hashable, Sendable, CaseIterable {
-    /// Run times do not vary.
+    /// A deliberate model error: all run times are equal.
     case servesEvenly
-    /// Sampling probes one worker instead of several.
+    /// A deliberate model error: the scheduler samples one worker instead of several.
     case asksOne
-    /// Idle workers never steal.
+    /// A deliberate model error: idle workers never steal.
     case stealsNothing
-    /// Late binding is replaced by immediate placement.
+    /// A deliberate model error: tasks are placed at once instead of by late binding.
     case bindsEarly
-    /// Sites ignore the replies to their pushes.
+    /// A deliberate model error: sites ignore whether the receiver of a rumour already knew it.
     case hearsNothing
-    /// No message is lost in the case that measures the effect of a loss.
+    /// A deliberate model error: the case that measures a lost message loses none.
     case losesNothing
-    /// Each member gossips to two others per round instead of one.
+    /// A deliberate model error: each member gossips to two others per round instead of one.
     case tellsTwo
-    /// Members are probed every second period instead of every period.
+    /// A deliberate model error: members are probed only every second period.
     case probesLate
-    /// A claim is seen after twice the latency.
+    /// A deliberate model error: a claim takes twice as long to reach the other nodes.
     case seesLate
-    /// The oldest task starts first, whoever submitted it.
+    /// A deliberate model error: the oldest task starts first, whatever its submitter's share.
     case ignoresShares
 }
 
@@ -36,11 +36,11 @@ package enum ModelMutation: String, Hashable, Sendable, CaseIterable {
 package struct ValidationRow: Sendable {
     /// How the measurement compares with the published figure.
     package enum Verdict: String, Sendable {
-        /// The published figure lies in the interval.
+        /// The published figure lies in the measured interval.
         case met
-        /// The published figure lies outside the interval.
+        /// The published figure lies outside the measured interval.
         case missed
-        /// The interval is too wide to say anything.
+        /// The measured interval is too wide to confirm the published figure.
         case vague
     }
 
@@ -50,13 +50,13 @@ package struct ValidationRow: Sendable {
     package var published: Double
     /// The published figure's own error: its rounding, or the error of an asymptotic formula.
     package var tolerance: Double
-    /// What was measured.
+    /// The simulator's estimate of the published figure.
     package var ours: Estimate
     /// The widest confidence interval that still gives a verdict: its half-width, as a share of the
     /// published figure.
     package var widthMax: Double
 
-    /// Makes a row; `widthMax` is a twentieth unless given.
+    /// Makes a row that compares a published figure with our estimate.
     package init(
         _ name: String, published: Double, tolerance: Double, ours: Estimate,
         widthMax: Double = 0.05
@@ -68,7 +68,7 @@ package struct ValidationRow: Sendable {
         self.widthMax = widthMax
     }
 
-    /// The interval that must hold the published figure.
+    /// The confidence interval widened by `tolerance`, which must contain the published figure.
     package var interval: ClosedRange<Double> {
         let width = ours.halfWidth + tolerance
         return ours.mean - width...ours.mean + width
@@ -82,7 +82,7 @@ package struct ValidationRow: Sendable {
     }
 }
 
-/// Published figures that come from one model.
+/// A validation case: published figures and the model that must reproduce them.
 package struct ValidationCase: Sendable {
     /// The case's name for `--only`.
     package var name: String
@@ -96,7 +96,7 @@ package struct ValidationCase: Sendable {
 
 /// Validates the harness by reproducing published figures.
 package enum Validation {
-    /// The confidence level: one correct row in a thousand is reported as missed.
+    /// The confidence level: one correct measurement in a thousand fails validation by chance.
     package static let confidence = 0.999
 
     /// All cases, in the order of the table.

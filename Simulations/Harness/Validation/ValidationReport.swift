@@ -11,7 +11,7 @@ package struct ValidationReport: Sendable {
         /// The rows.
         package var rows: [ValidationRow]
 
-        /// Makes a part.
+        /// Makes the report section for one validation case.
         package init(_ case: ValidationCase, rows: [ValidationRow]) {
             name = `case`.name
             source = `case`.source

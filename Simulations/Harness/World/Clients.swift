@@ -95,7 +95,7 @@ struct Job: Sendable {
         hasFiles || spec.array?.entries != nil || spec.command.last == Behaviour.verboseFlag
     }
 
-    /// Whether every node must have the fields that a newer version wrote to the task.
+    /// Whether every node must show the task fields that a newer version wrote.
     ///
     /// One surviving disk is enough: records only grow, and anti-entropy spreads them.
     func mustShowNewerFields(unlessAway isAway: (DiskIdentity) -> Bool) -> Bool {
@@ -148,7 +148,7 @@ struct Clients {
     var retries = true
     /// How long nodes keep ended tasks.
     var retention: Duration = .seconds(3_600)
-    /// A small cap on the number of ended tasks kept, and the minimum time they are kept anyway.
+    /// A small limit on retained ended tasks, and the minimum retention that overrides the limit.
     var historyCap: (countMax: Int, keptAtLeast: Duration)?
     /// The share of tasks that may outlive a lease.
     var longTaskShare = 0.05

@@ -1,4 +1,4 @@
-/// What a run counts.
+/// The event counters of a simulation run.
 package struct Counts: Sendable {
     /// Events that the simulator handled.
     package var events = 0
@@ -22,7 +22,7 @@ package struct Counts: Sendable {
     package var denials = 0
     /// Committed entries of the lock's log that were compared between nodes.
     package var entries = 0
-    /// Acknowledgements that were checked against the disks.
+    /// Submission acknowledgements whose copy count was checked against the disks.
     package var acknowledgements = 0
     /// Second copies of images that were checked against the disks.
     package var imageCopies = 0
@@ -42,9 +42,9 @@ package struct Counts: Sendable {
     package var deviceChanges = 0
     /// Programs that were started.
     package var starts = 0
-    /// Readings of peers' resource usage, as reported by a node, that were checked.
+    /// How many readings of peers' resource usage were checked.
     package var useReadings = 0
-    /// Samples in peers' resource usage histories that were checked.
+    /// How many samples of peers' resource usage histories were checked.
     package var useSamples = 0
     /// Programs that a node has measured as idle.
     package var idleMeasurements = 0
@@ -68,7 +68,7 @@ package struct Counts: Sendable {
     package var ranks: [RankActivity: Int] = [:]
     /// What happened to tasks that pause, by kind.
     package var pauses: [PauseActivity: Int] = [:]
-    /// The events seen of `start` and `member` dependencies, member cancels and node exclusions.
+    /// Which events occurred of those that `MemberActivity` lists, such as array member cancels.
     package var members: Set<MemberActivity> = []
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]

@@ -80,7 +80,7 @@ package struct Faults: Sendable {
     package var conditions = NetworkConditions()
     /// The mean time between incidents.
     package var incidentInterval: Duration = .milliseconds(1_500)
-    /// The maximum clock drift, in billionths; below the drift that `LockConfiguration` allows.
+    /// The maximum clock drift in parts per billion; less than `LockConfiguration` tolerates.
     package var driftPartsPerBillionMax: Int64 = 0
     /// By how much wall clocks are off at most.
     package var wallSkewMax: Duration = .zero
@@ -91,7 +91,7 @@ package struct Faults: Sendable {
     /// Whether a minority stays down after the faults, and the rest must make progress.
     package var leavesMinority = false
 
-    /// Nothing goes wrong.
+    /// The configuration with no faults.
     package static let none = Faults(kinds: [])
 
     /// The faults that `all` selects: every kind that the invariants must withstand.

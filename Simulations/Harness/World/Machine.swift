@@ -29,7 +29,7 @@ final class Machine {
     var logCopies: [ContainerID: LogChunk] = [:]
     /// The running daemon's core; `nil` while the daemon is down.
     var node: RunningNode?
-    /// Rises whenever the daemon starts or stops; events for other instances are dropped.
+    /// Counts the daemon's starts and stops; events scheduled under an older count are dropped.
     var instance: UInt64 = 0
     /// When the machine's daemon last started.
     var startedAt: Int64 = 0
@@ -39,9 +39,9 @@ final class Machine {
     var frozenUntil: Int64 = 0
     /// Until when the whole machine is frozen.
     var pausedUntil: Int64 = 0
-    /// The time of the current wake-up; other queued wake-ups are stale.
+    /// When the node is next woken; queued wake-ups for other times are stale.
     var wakeAt: Int64 = .max
-    /// How often in a row the node's next deadline was already due.
+    /// How many overdue deadlines the node has set in a row, to detect a busy loop.
     var spinCount = 0
     /// The guard, which kills containers when the node's lease ends.
     var guardian = VirtualGuard()

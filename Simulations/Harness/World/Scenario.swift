@@ -32,7 +32,7 @@ package struct Scenario: Sendable {
     package var answerMax: Duration = .seconds(45)
     /// Timing of the nodes.
     package var profile: TimingProfile = .local
-    /// The factor on the profile's intervals for probes, lease renewals, repairs and housekeeping.
+    /// The multiplier for the intervals of probes, lease renewals, repairs and housekeeping.
     package var probeScale = 1
     /// The steal policy of all nodes.
     package var policy: StealPolicy = .proportional()
@@ -54,7 +54,7 @@ package struct Scenario: Sendable {
     package var longTaskShare: Double?
     /// The nodes' feature level; `initial` has no files, stored logs or history cap.
     package var features = FeatureLevel.current
-    /// The factor on the default share of tasks that have files or write a log.
+    /// The multiplier for the default share of tasks that have files or write a log.
     package var fileScale = 1.0
     /// Whether nodes have so little room for trees that they evict some; `nil` draws it.
     package var isBudgetTight: Bool?
@@ -76,7 +76,7 @@ package struct Scenario: Sendable {
     package var hasTimedWork = false
     /// How likely it is that nodes have GPUs and licences that tasks ask for, 0…1.
     package var deviceChance = 0.0
-    /// How likely it is that some tasks bring software, which not every machine can run, 0…1.
+    /// The chance that some tasks upload software that not every machine can run, 0…1.
     package var softwareChance = 0.0
     /// How likely it is that some tasks have checkpoints, 0…1.
     package var checkpointChance = 0.0

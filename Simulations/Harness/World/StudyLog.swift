@@ -72,7 +72,7 @@ struct StudyLog {
         claims.append((since, now - since))
     }
 
-    /// All executions in the order of their ends; what still runs ends at `end`.
+    /// All executions, sorted by end time; those still running are cut off at `end`.
     func spans(
         from start: Int64, until end: Int64, number: (TaskID) -> Int?
     ) -> [StudyRun.Span] {

@@ -177,13 +177,13 @@ extension World {
         checker.fail("task \(job.id) was refused by \(machine.name): \(refusal.message)", at: now)
     }
 
-    /// Checks that as many disks hold the task as its acknowledgement states.
+    /// Records an acknowledgement, and checks that at least `copies` disks hold the task.
     private func acknowledged(_ number: Int, copies: Int, by machine: Machine, asked: Int64) {
         let task = clients.jobs[number].id
         clients.jobs[number].isAcknowledged = true
         guard !isStudy else { return }
         let holders = disks.filter { $0.disk[.task, task.value.bytes] != nil }
-        // Skip the check after a disk loss, or if the task has ended and may be collected.
+        // Skip counting copies after a disk loss, or if the task has ended and may be collected.
         let isChecked =
             clients.jobs[number].submitted ?? .min > lastLoss && checker.outcome(of: task) == nil
         if isChecked { counts.acknowledgements += 1 }

@@ -36,8 +36,8 @@ extension World {
                     boot: boot, configuration: configuration(of: machine), origin: origin,
                     at: machine.clock.local(at: now)))
         } catch {
-            // A node with an evicted key is expected not to start. A duplicate ends here; any other
-            // machine is replaced later.
+            // Failing to start is correct if the node's key is evicted. A duplicate is then stopped
+            // for good; any other machine rejoins later as a new node.
             guard !evicted.contains(machine.key.id) else {
                 if machine === duplicateNode { end(machine) }
                 return
@@ -160,7 +160,7 @@ extension World {
                 && absentees.contains($0.index) == absentees.contains(machine.index)
         }
         guard !members.isEmpty else { return }
-        // Pick the sponsor among the first members, which are unlikely to be joining themselves.
+        // Pick the sponsor among the low-numbered machines, which have likely finished joining.
         let inviter = members[random.boots.index(below: min(members.count, machine.index + 1))]
         ask(inviter, .issueToken(lifetime: .seconds(3_600)), for: .token(joiner: machine.index))
     }

@@ -109,7 +109,7 @@ extension World {
         copy.isEnded = true
         copy.endedAt = now
         crash(copy)
-        // Invalidate any pending start.
+        // Invalidate any scheduled start of the duplicate's daemon.
         copy.instance += 1
         queue.insert(
             .relief(.purge(copy.index, instance: copy.instance)),
@@ -148,7 +148,8 @@ extension World {
                 }
             if mayHold { clients.jobs[number].mayWaitForCopy = true }
         }
-        // Mark the dependents too. One pass is enough, since parents precede their dependents.
+        // Dependents of tasks that wait for the duplicate may wait too. One pass is enough, since
+        // parents precede their dependents.
         for number in clients.jobs.indices
         where clients.jobs[number].spec.dependencies.contains(where: {
             job(of: $0.parent)?.mayWaitForCopy == true

@@ -29,7 +29,7 @@ extension World {
             && (scenario.seed &+ UInt64(machine.index)) % 2 == 0
     }
 
-    /// Whether the guard is ready, which creating a container requires.
+    /// Whether the guard is ready; no container can be created otherwise.
     func isGuarded(_ machine: Machine) -> Bool {
         guard machine.guardian.isReady(local: machine.clock.local(at: now), at: now) else {
             return false

@@ -47,7 +47,7 @@ extension World {
         ask(machine, .copyImage(library.images[number].name), for: .copyImage(number))
     }
 
-    /// Checks that as many disks hold an image and its name as the import reports.
+    /// Checks that at least the reported number of disks hold an imported image and its name.
     func checkCopies(ofImage number: Int, _ copies: Int, by machine: Machine, asked: Int64) {
         // Skip the check if a disk was lost since the request, as it may have held a copy.
         guard asked > lastLoss, copies > 1 else { return }

@@ -3,7 +3,7 @@ import Model
 
 /// An event that ends an incident.
 enum Relief {
-    /// A partition from one group to another heals.
+    /// The cut links from one group of machines to another are restored.
     case mend(from: [Int], to: [Int])
     /// A machine's disk is no longer slow or full.
     case disk(Int)
@@ -17,9 +17,9 @@ enum Relief {
     case purge(Int, instance: UInt64)
     /// An operator rejoins the machine of an evicted or departed node as a new node.
     case replace(Int)
-    /// An operator upgrades a daemon that is still older.
+    /// An operator upgrades a daemon that still runs the older version.
     case upgrade(Int)
-    /// Retries destroying the lock's quorum, which waits until all task tables are equal.
+    /// Retries the quorum-loss fault, which is postponed until all task tables are equal.
     case loseQuorum(looks: Int)
 }
 

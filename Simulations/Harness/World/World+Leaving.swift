@@ -8,7 +8,7 @@ extension World {
         clients.isWaiting(for: .leave) || machines.contains { $0.hasLeft }
     }
 
-    /// A machine's node is asked to leave, sometimes while it is cut off for longer than its lease.
+    /// Asks a node to leave, sometimes while it is cut off for longer than its lease.
     func leave(_ machine: Machine) -> Bool {
         guard mayLoseDisk, machines.allSatisfy({ !$0.isEvicted }) else { return false }
         lastWipe = now
@@ -18,13 +18,13 @@ extension World {
         return true
     }
 
-    /// Handles a completed leave, checking that no task is only on that node's disk.
+    /// Handles a completed leave, and checks that the node had no unfinished task's only copy.
     func left(_ machine: Machine, asked: Int64) {
         trace.note("\(machine.name) has left", at: now)
         machine.hasLeft = true
         counts.departures += 1
         queue.insert(.relief(.replace(machine.index)), at: now + World.lastAnswerTime)
-        // Skip the check if a disk was lost since the request, as it may have held the other copy.
+        // Skip the check if a disk, and perhaps a task's copy, was lost since the leave began.
         guard asked > lastLoss else { return }
         for job in clients.jobs where job.isAcknowledged && checker.outcome(of: job.id) == nil {
             let holders = machines.filter { $0.disk[.task, job.id.value.bytes] != nil }

@@ -39,7 +39,7 @@ extension World {
     /// Wipes a machine's disk, and gives it a new node key.
     func lose(_ machine: Machine) {
         let old = machine.key.id
-        // Plan to `forget` the node unless it left. Forget an older-version node even then, or
+        // Plan to `forget` the node unless it has left. Always forget an older-version node, or
         // peers that missed its leave would keep new features disabled.
         if !machine.hasLeft || machine.isOlder { lostNodes.append(old) }
         lastLoss = now
@@ -101,7 +101,7 @@ extension World {
         return true
     }
 
-    /// An older daemon is upgraded after the faults, as soon as its machine runs.
+    /// Upgrades an older-version daemon after the faults, as soon as its machine is running.
     func finishUpgrade(of machine: Machine) {
         guard machine.isOlder else { return }
         guard machine.pausedUntil < now else {

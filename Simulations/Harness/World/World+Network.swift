@@ -2,7 +2,7 @@ import Cluster
 import Model
 import NodeInspection
 
-/// What nodes send, and how it arrives.
+/// Simulates the delivery of the packets that nodes send.
 extension World {
     func send(
         _ bytes: [UInt8], from machine: Machine, to address: PeerAddress, via channel: Channel

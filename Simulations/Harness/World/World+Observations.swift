@@ -5,7 +5,7 @@ import NodeInspection
 import ProtocolInspection
 import Raft
 
-/// Checks the observations that nodes emit.
+/// Checks invariants against the events that nodes report about themselves.
 extension World {
     func observe(_ observation: Observation, by machine: Machine) {
         switch observation {
@@ -78,7 +78,7 @@ extension World {
         }
     }
 
-    /// Checks a changed task if it has ended or has files; checking all would be too slow.
+    /// Checks a changed task only if it has ended or has files; checking all would be too slow.
     private func checkChange(of task: TaskID, on machine: Machine) {
         let isChunk = chunk(task, on: machine) != nil
         guard let node = machine.node, let job = job(owning: task) else { return }
@@ -109,8 +109,8 @@ extension World {
     private func checkCollection(of task: TaskID, by machine: Machine) {
         guard !checker.isCollected(task) else { return }
         var cap = clients.historyCap
-        // A schedule's runs may fill only part of the history, so they may be collected before it
-        // is full.
+        // Scheduled runs have a lower history limit of their own, so they may be collected before
+        // the history is full.
         if timed.runs[task] != nil { cap?.countMax = 0 }
         var retention = clients.retention
         let isAwaited = hasAwaitedOutputs(task)

@@ -11,7 +11,7 @@ import ProtocolInspection
 extension World {
     /// The interval between checks for a safe moment to lose the quorum, in nanoseconds.
     private static let lookInterval: Int64 = 100_000_000
-    /// How often to check for a safe moment before giving up.
+    /// How many times to check for a safe moment to destroy the quorum before giving up.
     private static let looksMax = 30
 
     /// Destroys a majority of the voters, including the leader, once all tables are in sync.
@@ -50,7 +50,7 @@ extension World {
         return machines.dropFirst().allSatisfy { $0.node?.tableBytes() == table }
     }
 
-    /// Asks one member after another to force a new quorum; all but one refuse.
+    /// Asks a random member to force a new quorum, and repeats until one accepts.
     func recoverLock() {
         guard isQuorumLost else { return }
         queue.insert(.client(.recoverLock), at: now + 500_000_000)
@@ -58,7 +58,7 @@ extension World {
         ask(machine, .recoverLock, for: .recoverLock)
     }
 
-    /// Records the new quorum; faults resume once the other members had time to follow it.
+    /// Records the new quorum; faults resume once the other members have had time to adopt it.
     func lockRecovered() {
         trace.note("the lock is recovered", at: now)
         isQuorumLost = false
@@ -69,7 +69,7 @@ extension World {
 }
 
 extension Machine {
-    /// Whether the node has forced a new generation, but still has the previous one's log.
+    /// Whether the node has forced a new lock generation, but still has the old generation's log.
     func hasFormerLog(_ committed: FencingToken) -> Bool {
         committed.generation != committedSeen.generation && committedSeen.index > 1
             && committed.index >= committedSeen.index

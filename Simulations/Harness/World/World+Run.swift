@@ -10,7 +10,7 @@ package struct RunReport: Sendable {
     package var violation: Violation?
     /// The hash of all events and effects.
     package var traceHash: UInt64
-    /// What was counted.
+    /// The run's event counters.
     package var counts: Counts
     /// The faults that were enabled.
     package var faults: Faults

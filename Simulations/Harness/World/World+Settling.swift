@@ -89,7 +89,7 @@ extension World {
     /// Whether nodes drop ended tasks within this run.
     var isCollecting: Bool { clients.shortestKeeping < .seconds(600) }
 
-    /// Whether the present nodes cannot be expected to finish the task.
+    /// Whether a task may stay unfinished, because of a lost disk, an absent node or its parents.
     func isExcused(_ job: Job) -> Bool {
         if !job.disks.isEmpty, job.disks.allSatisfy({ isAway($0) }) { return true }
         if isExcusedByParent(job) { return true }

@@ -30,7 +30,7 @@ package final class World {
         indirect case blobs(Int, instance: UInt64, BlobStep)
         /// The driver's clock and pressure reports are due.
         case report(Int, instance: UInt64)
-        /// A daemon starts, unless it has been started since.
+        /// A daemon starts, unless it has started or stopped since this event was scheduled.
         case start(Int, instance: UInt64)
         /// A daemon without a cluster tries to join.
         case join(Int, instance: UInt64)
@@ -44,9 +44,9 @@ package final class World {
         case incident
         /// A fault ends.
         case relief(Relief)
-        /// A client does something.
+        /// A simulated client takes its next step.
         case client(ClientStep)
-        /// Something happens to machines in a study.
+        /// A machine fault of a study starts or ends.
         case study(StudyStep)
         /// Something happens to a schedule or a wall clock.
         case time(TimeWorkload.Step)
@@ -94,7 +94,7 @@ package final class World {
     var namedImages: Set<Int> = []
     /// The hash of all events and effects, and the sink for trace lines.
     package var trace = Trace()
-    /// What the run counts.
+    /// The run's event counters.
     package internal(set) var counts = Counts()
     var random: WorldRandom
     var isSafetyPhase = false
@@ -129,7 +129,7 @@ package final class World {
 
     /// The machines' port for gossip.
     static let port: UInt16 = 7_946
-    /// How often in a row a node's next deadline may already be due.
+    /// How many overdue deadlines in a row a node may set before it counts as busy-looping.
     private static let spinMax = 1_000
 
     /// Builds the machines; nothing runs yet.
@@ -405,7 +405,7 @@ extension Scenario {
         index < capacities.count ? capacities[index] : capacity
     }
 
-    /// How often drivers report clock and pressure.
+    /// How often drivers report the wall clock and the resource pressure to their nodes.
     var reportInterval: Duration { .seconds(5) * probeScale }
 
     var scheme: any SignatureScheme {

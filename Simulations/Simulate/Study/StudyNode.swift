@@ -2,12 +2,12 @@ import Yams
 
 /// A YAML node of a study file, with its location and key path for error messages.
 struct StudyNode {
-    /// The file.
+    /// The path of the study file.
     let file: String
     /// The key path, such as `plots[2].y`; empty for the root.
     let subject: String
     private let node: Node
-    /// The line of the node's key; a list or a mapping itself begins on the next line.
+    /// The line number of this YAML node's key; a list or mapping starts on the next line.
     private let keyLine: Int?
 
     /// Parses a file's text into its root node.
@@ -29,7 +29,7 @@ struct StudyNode {
         self.keyLine = keyLine
     }
 
-    /// Makes an error located at this node.
+    /// Makes an error located at this YAML node.
     func failure(_ message: String) -> StudyFileError {
         StudyFileError(
             file: file, line: keyLine ?? node.mark?.line,
@@ -91,7 +91,7 @@ struct StudyNode {
         }
     }
 
-    /// A value as it is written.
+    /// The text of a scalar YAML value.
     func text() throws -> String {
         guard case .scalar(let scalar) = node else {
             throw failure("must be a single value")
@@ -105,7 +105,7 @@ struct StudyNode {
         return text
     }
 
-    /// Several values, or a single one.
+    /// The texts of a YAML list's elements, or of a single scalar.
     func texts(max bound: Int) throws -> [String] {
         isList ? try list(max: bound).map { try $0.text() } : [try text()]
     }

@@ -23,7 +23,6 @@ struct StudyPlotReader {
 
     private static let commonKeys = ["plot", "title", "caption", "at"]
 
-    /// The figure.
     func figure() throws -> StudyFigure {
         guard let kindNode = try node.entries().first(where: { $0.name == "plot" })?.value else {
             throw node.failure("needs 'plot', one of \(names)")

@@ -39,7 +39,7 @@ struct StudyRunner {
         let behaviour = StudyTrial.behaviour
         let store = try StudyStore(
             path: folder.appendingPathComponent(StudyRunner.fileName).relativePath)
-        // Parameter combinations that differ only in a variable their policy ignores share a run.
+        // Combinations share one run if they differ only in a variable that their policy ignores.
         var cells: [String: [Int]] = [:]
         var records: [(cell: Int, record: StudyRecord)] = []
         var missing: [StudyTrial] = []

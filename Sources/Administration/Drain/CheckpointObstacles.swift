@@ -16,7 +16,7 @@ struct CheckpointObstacles {
         .noSpace, .tooLarge, .failed, .timedOut, .notCopied,
     ]
 
-    /// Why the attempt's last checkpoint is not on two disks, or its next would not be.
+    /// Why the attempt's last checkpoint is not on two disks, or why its next one would not be.
     func obstacle(for allocation: Allocation) -> CheckpointFailure? {
         guard allocation.spec.checkpoint != nil, allocation.phase == .running else { return nil }
         let attempt = allocation.claim.rank?.attempt ?? allocation.id.token
@@ -30,8 +30,8 @@ struct CheckpointObstacles {
         if let own = membership.member(membership.id), has(.diskFailing, own) {
             return CheckpointFailure(.noSpace)
         }
-        // Look for a peer that can store a copy. One with a full blob store qualifies only if this
-        // attempt already has a checkpoint.
+        // Look for a peer that can store a copy of the checkpoint. A peer with a full blob store
+        // qualifies only if this attempt already has a checkpoint.
         let wasCopied = register?.checkpoints.first?.token == attempt
         let hasKeeper = membership.members.contains { peer in
             peer.id != membership.id && (peer.state == .alive || peer.state == .suspect)

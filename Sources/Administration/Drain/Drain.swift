@@ -19,14 +19,14 @@ package struct Drain: Sendable {
         let replica: TableReplica
         let trees: TreeService
         let membership: Membership
-        /// Whether the node has a lease under a session of this process.
+        /// Whether the node holds a lease on a lock session that this daemon process opened.
         let hasSession: Bool
-        /// Whether the lock has yet to answer a claim.
+        /// Whether a claim request awaits the lock's answer.
         let isClaiming: Bool
         let wall: WallTime
         let now: Instant
 
-        /// Describes the node at one instant.
+        /// Captures the node state that a drain reads.
         package init(
             supervisor: ContainerSupervisor, lock: LockNode, replica: TableReplica,
             trees: TreeService, membership: Membership, hasSession: Bool, isClaiming: Bool,
@@ -39,7 +39,7 @@ package struct Drain: Sendable {
     }
 
     private enum Handover: Equatable {
-        /// The handover starts once the node holds no claim, and not before this time.
+        /// Copying to peers starts once the node holds no claim, and not before this time.
         case waiting(until: Instant)
         case files
         case taskTable
@@ -48,11 +48,12 @@ package struct Drain: Sendable {
 
     /// The delay before retrying to copy files that no peer accepted.
     private static let copyRetryInterval: Duration = .seconds(2)
-    /// The delay between the first `transfersMax` tries to transfer the lock's leadership; later
-    /// tries use `lateTransferInterval`, since each stalls the lock.
+    /// The delay between tries to transfer the lock's leadership.
+    ///
+    /// Each try stalls the lock, so `lateTransferInterval` applies after `transfersMax` tries.
     private static let transferInterval: Duration = .seconds(2)
     private static let lateTransferInterval: Duration = .seconds(60)
-    /// The most leadership transfers to wait for; then the drain finishes while still leader.
+    /// How many leadership transfers a drain tries before finishing with this node still leader.
     private static let transfersMax = 5
     /// How long after the deadline to retry checkpoints before reporting the drain as stalled.
     static let saveTimeMax: Duration = .seconds(30)
@@ -264,7 +265,7 @@ package struct Drain: Sendable {
         !unsaved.isEmpty && moveTime.map { now - $0 >= Drain.saveTimeMax } == true
     }
 
-    /// What the drain waits for until all claims end: tasks, quorum or results; `nil` if nothing.
+    /// Why claims still block the drain: running tasks, no quorum or pending results; else `nil`.
     private func claimsStep(_ context: Context) -> DrainReport.Step? {
         if mutation.isOn(.drainsWithoutWaiting) { return nil }
         if context.supervisor.hasLiveContainers { return .tasks }

@@ -52,7 +52,7 @@ package struct DrainRelay: Sendable {
         }
     }
 
-    /// Sends an unanswered command, or gives up on it.
+    /// Sends a drain command that is still unanswered, or gives up on it.
     mutating func send(_ number: UInt64, _ membership: Membership, at now: Instant) -> [Action] {
         guard let query = queries[number] else { return [] }
         guard now < query.end else {
@@ -107,7 +107,7 @@ package struct DrainRelay: Sendable {
 }
 
 extension DrainCommand {
-    /// Whether the command would leave this completed drain unchanged.
+    /// Whether this command would leave the completed `drain` unchanged.
     fileprivate func changesNothing(in drain: NodeDrain) -> Bool {
         guard case .start(_, _, let reason) = self else { return self == .status }
         return reason == nil || reason == drain.reason

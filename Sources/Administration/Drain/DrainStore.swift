@@ -10,7 +10,7 @@ package struct DrainStore: Sendable {
     /// The client or peer that waits for a command's reply.
     package enum Asker: Hashable, Sendable {
         case client(RequestID)
-        /// Another node, which knows the command by this number.
+        /// A peer, with the number that it gave the command.
         case peer(NodeID, UInt64)
     }
 

@@ -65,7 +65,7 @@ struct Axis {
         var high = values.max() ?? 1
         if !isTight, low >= 0, low < 0.6 * high { low = 0 }
         if high - low < max(high.magnitude, low.magnitude, smallest) * 1e-9 {
-            // Centre a single value.
+            // All values are equal, so widen the range around them.
             let room = max(high.magnitude * 0.1, 1e-3)
             (low, high) = (low - room, high + room)
         }

@@ -3,7 +3,7 @@
 /// Source: Cleveland, "The Elements of Graphing Data" (1985): positions on a common scale are read
 /// more accurately than bar lengths.
 package struct DotPlot: Sendable {
-    /// An estimate of one row.
+    /// One estimate, drawn as a dot in a row.
     package struct Dot: Hashable, Sendable {
         /// The index of the dot's row.
         package var row: Int

@@ -63,7 +63,7 @@ package struct Drawing: Sendable {
     }
 }
 
-/// Text within HTML and SVG.
+/// Escapes text for HTML and SVG.
 enum Markup {
     /// Escapes the characters that have a meaning in markup.
     static func escaped(_ text: String) -> String {

@@ -1,4 +1,4 @@
-/// What surrounds the marks of a plot: a legend, a grid, labels and titles.
+/// The parts of a plot around its data: legend, grid, labels and titles.
 struct PlotFrame {
     /// The width of every plot.
     static let width = 720.0
@@ -13,7 +13,7 @@ struct PlotFrame {
     let right = PlotFrame.width - 18
     let top: Double
     let bottom: Double
-    /// The whole height.
+    /// The height of the whole plot, including legend and labels.
     let height: Double
     private let legend: [(name: String, style: Int, x: Double, y: Double)]
 
@@ -45,7 +45,6 @@ struct PlotFrame {
         height = bottom + 46
     }
 
-    /// The legend.
     func drawLegend(in drawing: inout Drawing, marker: (Int, Double, Double) -> String) {
         for (name, style, x, y) in legend {
             let middle = Drawing.number(y - 4)
@@ -89,7 +88,7 @@ struct PlotFrame {
                 + "rotate(-90)\">\(Markup.escaped(title))</text>")
     }
 
-    /// Names at the left of rows, and a line through each.
+    /// Draws each row's label at the left, and a line through the row.
     func drawRows(_ labels: [String], at places: [Double], in drawing: inout Drawing) {
         for (label, place) in zip(labels, places) {
             drawing.line("grid", from: (left, place), to: (right, place))

@@ -1,6 +1,6 @@
-/// What plots look like, on a page and in files of their own.
+/// The CSS of plots, both embedded in a page and as standalone files.
 package enum PlotStyle {
-    /// How many series a plot tells apart.
+    /// The most series that a plot can distinguish.
     package static let seriesMax = 12
 
     /// Colour-blind-safe colours for the light theme, after Paul Tol, and Okabe and Ito.

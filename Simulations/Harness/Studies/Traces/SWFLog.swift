@@ -1,4 +1,4 @@
-/// A file in the Standard Workload Format, as it was written.
+/// The unmodified records of a file in the Standard Workload Format.
 ///
 /// Each line is a job of 18 numbers, of which -1 means unknown. Comments begin with `;`, and those
 /// of the form `; Name: value` describe the machine.
@@ -32,7 +32,7 @@ package struct SWFLog: Sendable {
     package static let recordsMax = 5_000_000
     /// How many processors a job or a machine may have.
     package static let processorsMax = 100_000_000
-    /// The largest number in any field; a submit time may be Unix time.
+    /// The largest number allowed in a field; high enough for Unix times.
     private static let numberMax = 1e15
     /// How much of a field an error message quotes, in bytes.
     private static let quoteSizeBytesMax = 40
@@ -50,8 +50,8 @@ package struct SWFLog: Sendable {
         if [".swf", ".swf.gz"].contains(where: path.lowercased().hasSuffix) { return true }
         let start = lines(of: Array(text.utf8.prefix(4_096)))
         guard let first = start.lazy.map(words).first(where: { !$0.isEmpty }) else { return false }
-        // An SWF line has 18 numbers. So has a line in Sparrow's trace format for a job of 15
-        // tasks, which is told apart by the 15 in its second field.
+        // An SWF line has 18 numbers, but so does a line of a Sparrow trace for a job of 15 tasks.
+        // The Sparrow line has 15 in its second field.
         return first[0].first == UInt8(ascii: ";")
             || first.count == fieldNames.count && !first[1].elementsEqual("15".utf8)
                 && first.allSatisfy { number($0) != nil }
@@ -91,7 +91,7 @@ package struct SWFLog: Sendable {
         let parts = comment.split(separator: UInt8(ascii: ":"), maxSplits: 1)
         guard parts.count == 2 else { return }
         let name = String(decoding: SWFLog.words(parts[0]).joined(), as: UTF8.self)
-        // The sizes of partitions may follow in parentheses.
+        // Ignore the sizes of cluster partitions, which may follow the count in parentheses.
         guard ["MaxNodes", "MaxProcs"].contains(name),
             let word = SWFLog.words(parts[1].prefix { $0 != UInt8(ascii: "(") }).first
         else { return }

@@ -44,7 +44,7 @@ package struct StudyTrace: Sendable {
     /// The upper limit on a trace's submission times and run times, in seconds.
     package static let secondsMax = 1e8
 
-    /// Fits a part of a log to the given nodes.
+    /// Converts a part of an SWF log into jobs that the given nodes can run.
     ///
     /// - Throws: A `StudyError` when that leaves no job, or too many.
     init(_ log: SWFLog, part: TracePart, nodes: [Resources], wideJobs: WideJobs) throws(StudyError)

@@ -1,6 +1,6 @@
 /// Counts the jobs of a trace that are not replayed as they were recorded.
 struct TraceChanges: Sendable {
-    /// What happened to a job, and why.
+    /// How and why the replay altered or omitted a recorded job.
     enum Change: String, CaseIterable, Sendable {
         case outside = "left out: outside the chosen part"
         case partial = "left out: partial executions (status 2 to 4), which another line sums up"
@@ -26,7 +26,7 @@ struct TraceChanges: Sendable {
 
     mutating func count(_ change: Change, times: Int = 1) { counts[change, default: 0] += times }
 
-    /// A line for each change that occurred.
+    /// One report line for each way in which the replay altered or omitted jobs.
     var notes: [String] {
         Change.allCases.compactMap { change in
             guard let count = counts[change], count > 0 else { return nil }

@@ -9,7 +9,7 @@ package struct TracePart: Hashable, Sendable {
     /// The most jobs to replay; 0 for all.
     package var jobCountMax = 0
 
-    /// Makes the part that is the whole trace.
+    /// Selects the whole trace.
     package init() {}
 
     /// Whether a job belongs to the part.
@@ -24,16 +24,16 @@ package struct TracePart: Hashable, Sendable {
     }
 }
 
-/// What becomes of a recorded job that had more cores than a node has.
+/// How to replay a recorded job that needs more cores than a node has.
 package enum WideJobs: String, CaseIterable, Sendable, StudyValue {
     /// Split the job into the fewest equal tasks that fit, which run independently.
     case split
-    /// Run the job as one task on the fewest nodes that it fits.
+    /// Run the job as one multi-node task, on as few nodes as possible.
     case ranks
     /// Leave the job out.
     case drop
 
-    /// `split`, `ranks` or `drop`.
+    /// Parses `split`, `ranks` or `drop`.
     package init(text: String) throws(StudyError) {
         guard let value = WideJobs(rawValue: text) else {
             throw StudyError("'\(text)' is not split, ranks or drop")

@@ -3,7 +3,8 @@ import ControlAPI
 import Model
 import NIOHTTP1
 
-// These checks parse error text: 0.1.0 and 0.2.0 send no subcode, and no version a field name.
+// These checks parse error text, because versions 0.1.0 and 0.2.0 send no subcode, and no version
+// sends a rejected field's name separately.
 extension ServerError {
     /// Whether the error means that the node does not know the requested API path.
     var isUnknownPath: Bool {
@@ -33,7 +34,7 @@ extension ServerError {
         return lacksArrays ? "run arrays or dependencies" : nil
     }
 
-    /// The spec to retry with, minus its newest `local…` fields, if an older node rejected one.
+    /// The spec to retry if an older node rejected a `local…` field: `spec` minus the newest ones.
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
         // Each rejection drops the fields of one more release: 0.6.0, 0.5.0, then 0.4.0.

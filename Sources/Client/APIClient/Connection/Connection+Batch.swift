@@ -21,7 +21,8 @@ extension Connection {
         }
     }
 
-    /// Sends one request per task, all at once, so that canceling one does not let the next start.
+    /// Sends one request per task, concurrently, so that canceling one task does not start the
+    /// next.
     ///
     /// - Throws: A single task's error; with several tasks, prints each error and exits with 1.
     package func askOfEach(

@@ -38,7 +38,7 @@ package struct Connection: Sendable {
         target = route.map(Target.any) ?? .one(endpoints[0])
     }
 
-    /// Uses this node and no other.
+    /// Makes a connection to one node, without failover.
     package init(to endpoint: Endpoint) { (target, route) = (.one(endpoint), nil) }
 
     /// The display name of the node used last.
@@ -47,7 +47,7 @@ package struct Connection: Sendable {
     /// Whether the node used last shares this machine's files.
     package var isOnThisMachine: Bool { latest.isOnThisMachine }
 
-    /// Whether another node may take over.
+    /// Whether the connection can fail over to another node.
     var hasAlternatives: Bool {
         if case .any(let route) = target { route.hasAlternatives } else { false }
     }

@@ -4,7 +4,7 @@ import Foundation
 /// Briefly remembers the node that a command failed over to, so that later commands try it first.
 struct Detour: Sendable {
     private let file: URL?
-    /// The file's first line: the node list that the saved node belongs to.
+    /// The failover file's first line: the node list from which the saved node was chosen.
     private let heading: String
 
     /// How long the failover node is remembered.
@@ -26,7 +26,7 @@ struct Detour: Sendable {
         return String(text.dropFirst(heading.count))
     }
 
-    /// Saves the node; errors are ignored, since they only cost time.
+    /// Saves the failover node; errors are ignored, since they only slow later commands.
     func remember(_ node: String) {
         guard let file else { return }
         try? FileManager.default.createDirectory(

@@ -24,7 +24,7 @@ package struct Endpoint: Sendable {
     /// The most retries on a Unix socket with a full listen queue; nothing was sent yet.
     static let busyRetriesMax = 250
     static let busyPause: Duration = .milliseconds(20)
-    /// The delay between retries on a head job's socket during a daemon restart; a minute in all.
+    /// The retry delay on a head job's socket while the daemon restarts; retries last a minute.
     private static let restartPause: Duration = .milliseconds(240)
 
     /// Parses a node's name: `unix:PATH`, `ssh://HOST` or `HOST:PORT`.

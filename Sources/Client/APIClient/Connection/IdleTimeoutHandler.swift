@@ -9,7 +9,7 @@ final class IdleTimeoutHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer
 
-    /// How many timer ticks make up the timeout; suspending the client uses up at most one.
+    /// The timer ticks per timeout; a suspension of the client counts as at most one tick.
     static let partCount = 6
 
     private let part: TimeAmount

@@ -33,7 +33,7 @@ enum LocalSocket {
         return "A task can use the cluster only if it was submitted with --with-client"
     }
 
-    /// What to do when the socket of `node`, which is `unix:PATH`, denies access.
+    /// Advice for a user who is denied access to the socket of `node`, given as `unix:PATH`.
     static func remedy(forDenied node: String) -> String {
         let path = String(node.dropFirst("unix:".count))
         guard let file = try? FileManager.default.attributesOfItem(atPath: path),

@@ -47,12 +47,12 @@ package struct LoginStore: Sendable {
         file = "\(base ?? "\(home)/.config")/magpie/logins.json"
     }
 
-    /// The login at a node, if there is one.
+    /// The saved login for a node, if any.
     package subscript(node: String) -> Login? {
         get throws { try read()[node] }
     }
 
-    /// How to use the saved logins, as a sentence; `nil` if there are none.
+    /// A sentence that tells the user how to use the saved logins; `nil` if there are none.
     var advice: String? {
         let nodes = ((try? read()) ?? [:]).keys.sorted().prefix(LoginStore.nodesShownMax)
         return nodes.first.map {

@@ -6,7 +6,7 @@ struct NodeIdentity: Sendable {
     private let user: String?
     /// The members' random IDs, which identify the cluster.
     ///
-    /// Every release reports them, but none reports a cluster ID.
+    /// Every Magpie release reports these IDs, but none reports a cluster ID.
     private let members: Set<String>
     /// Whether the node was evicted; it then still answers, but accepts no task.
     private(set) var isEvicted = false

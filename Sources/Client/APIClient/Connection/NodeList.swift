@@ -24,7 +24,7 @@ package enum NodeList {
         let socket = LocalSocket.find(environment)
         var local = try Endpoint("unix:\(socket)", login: nil, logins)
         local.alternatives = logins
-        // Use only the local node if a data directory selects it, or if this runs in a task.
+        // Use only the local node if `MAGPIE_DATA_DIR` is set, or if the client runs in a task.
         guard environment["MAGPIE_DATA_DIR"] ?? "" == "", environment["MAGPIE_TASK_ID"] == nil,
             socket != TaskClient.socket
         else { return [local] }

@@ -27,7 +27,7 @@ final class NodeRoute: Sendable {
     private static let answerAgeMax: Duration = .seconds(40)
     /// How long after a failover the new node may lag behind the previous one.
     private static let catchUpTimeMax: Duration = .seconds(10)
-    /// The pause between two logins to a host.
+    /// The delay before retrying a failed ssh login to a host.
     private static let loginPause: Duration = .seconds(2)
 
     private init(_ endpoints: [Endpoint], _ environment: [String: String]) {

@@ -23,7 +23,7 @@ struct NodeSearch {
 
     /// The delay before the next node is probed: longer than most logins, yet short.
     private static let headStart: Duration = .seconds(1)
-    /// The delay before probing past the node in use, so that a short stall causes no failover.
+    /// How long only the current node is probed, so that a short stall causes no failover.
     private static let ownHeadStart: Duration = .seconds(5)
 
     init(among endpoints: [Endpoint], after earlier: Found?) {

@@ -19,7 +19,7 @@ package struct Outage {
         return now - first
     }
 
-    /// Notes a failure, and throws it when the outage is too long.
+    /// Records a failure, and throws it if the outage has lasted longer than `limit`.
     mutating func endure(_ failure: any Error, upTo limit: Duration = lengthMax) throws {
         guard noteFailure() < limit else { throw failure }
     }
@@ -43,7 +43,7 @@ package struct Outage {
         }
     }
 
-    /// Notes that a node has answered.
+    /// Ends the outage, because a node has answered.
     mutating func end() { start = nil }
 }
 

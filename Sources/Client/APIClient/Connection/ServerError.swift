@@ -26,7 +26,7 @@ package struct ServerError: WordedError {
 }
 
 extension ClientFailure {
-    /// The node's error response, if any; the request then certainly had no effect.
+    /// This error as a node's refusal, which proves that the request had no effect; else `nil`.
     package var refusal: ServerError? { source as? ServerError }
 }
 
