@@ -4,9 +4,9 @@ package enum APIPaths {
     package static let userSocket = "/run/magpie.sock"
     /// Tasks: `GET` lists, `POST` submits.
     package static let tasks = "/v1/tasks"
-    /// The member list.
+    /// The list of nodes.
     package static let nodes = "/v1/nodes"
-    /// Changes of tasks and members, as server-sent events.
+    /// Changes to tasks and nodes, as server-sent events.
     package static let events = "/v1/events"
     /// Each submitter's resource usage.
     package static let usage = "/v1/usage"
@@ -44,11 +44,13 @@ package enum APIPaths {
     package static let images = "/v1/images"
     /// Data sets: `GET` lists their versions.
     package static let data = "/v1/data"
-    /// One data set: `PUT` adds a version, `POST /check` prepares that, and `DELETE` removes versions.
+    /// One data set: `PUT` adds a version, `POST /check` checks beforehand that it may be uploaded,
+    /// and `DELETE` removes versions.
     package static func data(_ name: String) -> String { "\(data)/\(name)" }
     /// The most bytes that an import may have.
     package static let importSizeBytesMax = 32 << 30
-    /// Blobs: `POST` stores several, `PUT /DIGEST` one, and `GET /DIGEST?tree=DIGEST` reads one of a tree.
+    /// Blobs: `POST` stores several, `PUT /DIGEST` stores one, and `GET /DIGEST?tree=DIGEST` reads
+    /// a blob of the given tree.
     package static let blobs = "/v1/blobs"
     /// `POST`: reads several blobs.
     package static let readBlobs = "/v1/blobs/read"

@@ -5,10 +5,10 @@
 package enum APIRole: String, Codable, CaseIterable, Sendable {
     /// See tasks with their specs and output, nodes, events and metrics.
     case read
-    /// Submit tasks, see the queue, and act on its own tasks and image names.
+    /// May submit tasks, see the queue, and act on the caller's own tasks and image names.
     case user
-    /// All of `read`; also submit tasks, act on anybody's, and add or replace images.
+    /// May do all that `read` may, and submit tasks, act on any task, and add or replace images.
     case submit
-    /// Everything, including tokens, nodes, the lock, and priorities above the default.
+    /// May do everything, including managing tokens, nodes and the lock, and raising priorities.
     case admin
 }

@@ -6,7 +6,7 @@ package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertib
 
     private static let prefix = "sha256:"
 
-    /// Takes the hash: 32 bytes.
+    /// Creates a fingerprint from the 32 bytes of a SHA-256 hash.
     package init(sha256 bytes: some Sequence<UInt8>) { digits = bytes.hexadecimal }
 
     /// Parses `sha256:` and 64 hex digits, in either case and with optional colons.

@@ -2,15 +2,15 @@ package import Foundation
 
 /// The data of an event named `gap`: events before it may be missing.
 package struct EventGap: Codable, Hashable, Sendable {
-    /// `overrun`, `restart`, `other_node` or `unknown_id`.
+    /// Why events may be missing: `overrun`, `restart`, `other_node` or `unknown_id`.
     package var reason: String
-    /// The reason, human-readable.
+    /// Why events may be missing, in human-readable form.
     package var message: String
 
     /// The event's name.
     package static let name = "gap"
 
-    /// Makes a notice.
+    /// Makes a notice that events were missed.
     package init(reason: String, message: String) {
         self.reason = reason
         self.message = message
@@ -19,7 +19,7 @@ package struct EventGap: Codable, Hashable, Sendable {
 
 /// One server-sent event.
 package struct StreamEvent: Hashable, Sendable {
-    /// `task`, `node` or `gap`.
+    /// The event's type: `task`, `node`, or `gap` if events were lost.
     package let name: String
     /// The event's JSON.
     package let data: Data

@@ -21,7 +21,7 @@ extension KnownFields {
 ///
 /// They are rejected, so that a misspelt limit is not silently ignored.
 package struct UnknownFields: DecodableWithConfiguration, Sendable {
-    /// The fields' paths, sorted.
+    /// The paths of the request's unknown fields, sorted.
     package var names: [String]
 
     /// Collects a body's unknown fields without failing on them.
@@ -51,26 +51,26 @@ package struct UnknownFields: DecodableWithConfiguration, Sendable {
 extension SubmitRequest: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["spec": SpecView.self] }
 }
 
 extension SpecView: KnownFields {
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] {
         [
             "terminal": TerminalView.self, "files": FilesView.self, "software": SoftwareView.self,
             "array": ArrayView.self,
         ]
     }
-    /// The lists of objects.
+    /// The JSON keys that hold arrays of objects, with their element types.
     package static var lists: [String: any KnownFields.Type] {
         ["dependencies": DependencyView.self]
     }
 }
 
 extension ExecRequest: KnownFields {
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["terminal": TerminalView.self] }
 }
 

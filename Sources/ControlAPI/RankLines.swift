@@ -11,7 +11,7 @@ package struct RankLines: Sendable {
     /// How much of an unfinished line is held back, in bytes.
     package static let heldSizeBytesMax = 64 << 10
 
-    /// Begins with no output.
+    /// Creates a line merger with no buffered output.
     package init() {}
 
     /// Takes in a rank's output, and returns what can be shown now, with `prefix` before each line.

@@ -2,7 +2,7 @@ package import Foundation
 
 /// An error in a stream of lines.
 package enum LineFailure: Error, Equatable, Sendable, CustomStringConvertible {
-    /// A line has no end within `LineSplitter.sizeBytesMax`.
+    /// A line exceeds `LineSplitter.sizeBytesMax` without a newline.
     case endless
 
     /// The error message.

@@ -14,10 +14,10 @@ package struct TaskWindow: Hashable, Sendable {
     package var since: WallTime?
     /// Keeps only this many of the newest tasks.
     package var limit: Int?
-    /// Which tasks `limit` keeps.
+    /// Whether submission or end time decides which tasks are the newest, for `limit`.
     package var newest: Recency
 
-    /// The valid values of `limit`; the maximum is a node's task limit.
+    /// The valid values of `limit`, up to the number of tasks that a node's table can hold.
     package static let limits = 1...1_000_000
     /// The response header that counts the matching tasks outside the window.
     package static let omittedHeader = "magpie-omitted"

@@ -78,7 +78,7 @@ package struct CronExpression: Hashable, Sendable {
 
     /// The `number`-th match after a time, counted from 1.
     package func match(_ number: UInt64, after start: LocalMinute) -> LocalMinute? {
-        // Removed schedules ask for a huge `number`; do not scan to year 9999 for it.
+        // Removed schedules pass a huge `number`; return early rather than scan to year 9999.
         let end = LocalMinute.values.upperBound
         guard number > 0, number <= end - start.value.clamped(to: -1...end) else { return nil }
         var (month, index) = position(after: start)
@@ -144,7 +144,7 @@ package struct CronExpression: Hashable, Sendable {
         return (needsBothDays ? byWeekday & byDate : byWeekday | byDate).below(month.dayCount)
     }
 
-    /// The month of the minute after `time`, and that month's number of matches before that minute.
+    /// Locates the minute after `time`: its month, and how many matches precede it in that month.
     private func position(after time: LocalMinute) -> (month: CalendarMonth, passed: Int) {
         let following = Int(time.value.clamped(to: -1...LocalMinute.values.upperBound)) + 1
         let (day, rest) = following.quotientAndRemainder(dividingBy: LocalMinute.perDay)

@@ -8,14 +8,14 @@ package struct Timetable: Sendable {
     private let zone: ZoneRules
     private let repeatsAfter: WallTime?
 
-    /// Makes a timetable; after `repeatsAfter`, matches in an hour that clocks repeat run twice.
+    /// Makes a timetable; from `repeatsAfter` on, times repeated by a clock change are due twice.
     package init(_ expression: CronExpression, in zone: ZoneRules, repeatsAfter: WallTime?) {
         self.expression = expression
         self.zone = zone
         self.repeatsAfter = repeatsAfter
     }
 
-    /// Whether a future clock change repeats a matching time.
+    /// Whether a future clock change repeats a local time that the cron expression matches.
     package func hasRepeatedMatch(after time: WallTime) -> Bool {
         let now = zone.latestDue(at: time)
         return zone.folds.contains {
@@ -64,8 +64,9 @@ package struct Timetable: Sendable {
         return DueTime(max(match, first.minute), isRepeat: first.isRepeat)
     }
 
-    /// The next due time after clocks first show `minute`; in a repeated hour, skips second runs
-    /// that are due by `time`.
+    /// The next due time after the first occurrence of the local time `minute`.
+    ///
+    /// In an hour that clocks repeat, repeated runs that are due at or before `time` are skipped.
     private func next(after minute: LocalMinute, repeatedAfter time: WallTime?) -> DueTime? {
         let match = expression.next(after: minute)
         if let repeatsAfter, let fold = zone.fold(containing: minute),

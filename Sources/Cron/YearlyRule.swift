@@ -76,7 +76,7 @@ struct YearlyRule {
         return number
     }
 
-    /// Skips letters, or anything in angle brackets.
+    /// Skips a zone abbreviation, such as `CET` or `<+09>`.
     private mutating func skipName() {
         rest =
             skip("<")

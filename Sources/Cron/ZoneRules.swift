@@ -12,7 +12,7 @@ package struct ZoneRules: Hashable, Sendable {
         /// The new offset, east of UTC.
         package let offsetSeconds: Int
 
-        /// Makes a transition; an offset beyond 26 hours is cut to that.
+        /// Makes a transition; the UTC offset is clamped to ±26 hours.
         package init(at: WallTime, offsetSeconds: Int) {
             self.at = at
             self.offsetSeconds = offsetSeconds.clamped(to: ZoneRules.offsetsSeconds)
@@ -64,8 +64,10 @@ package struct ZoneRules: Hashable, Sendable {
         folds.first { $0.minutes.contains(minute) }
     }
 
-    /// The last minute of the repeated range `fold` that clocks have shown twice by `time`; the
-    /// minute before the range if there is none.
+    /// In `fold`, a range of local times that occurs twice, the last minute already repeated by
+    /// `time`.
+    ///
+    /// If none has been repeated yet, returns the minute before the range.
     func latestRepeat(in fold: Fold, at time: WallTime) -> LocalMinute {
         let before = LocalMinute(fold.minutes.lowerBound.value - 1)
         guard transitions[fold.index].at <= time else { return before }

@@ -38,14 +38,15 @@ package enum Action: TargetAction {
     indirect case preempted(Preemption)
     case stageEnded(AttemptStage, ContainerID, Duration)
 
-    // Actions for this module.
+    // Actions that are routed back to components of the `Execution` module.
     case supervisor(ContainerSupervisor.Command)
     indirect case checkpoints(CheckpointCommand)
     /// Handle a deferred or synthesized container exit.
     indirect case containerEnded(ContainerID, ContainerEvent)
     /// Keep the tail of this container's log on other nodes.
     case replicateLog(ContainerID)
-    /// A container without a lease ended; opening a session or extending the guard may now be safe.
+    /// A container without a lease ended, so it may now be safe to open a session or extend the
+    /// guard's deadline.
     case unleasedContainerEnded
     /// Resume a frozen container if the lock allows it.
     case resumeIfHeld(ContainerID)

@@ -4,7 +4,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// What this target reads of `NodeConfiguration`.
+/// The part of `NodeConfiguration` that the `Execution` module reads.
 package protocol ExecutionSettings: Sendable {
     var name: String { get }
     var labels: [String] { get }
@@ -30,7 +30,7 @@ package protocol ExecutionSettings: Sendable {
 
 /// Runs what this node has claimed; routes between containers, checkpoints, logs and queries.
 package struct Executor: Sendable {
-    /// A container for each claim.
+    /// Runs a container for each claim.
     package var supervisor: ContainerSupervisor
     /// The lock session under which the containers run.
     package var lease: LeaseKeeper

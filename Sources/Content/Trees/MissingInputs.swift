@@ -5,7 +5,7 @@ package import Table
 ///
 /// Each node that tries writes the cause into its attempt's row, so every node can show it.
 package enum MissingInputs {
-    /// The reason of an attempt whose inputs could not be fetched.
+    /// The reason text for an attempt whose inputs could not be fetched.
     package static func text(_ cause: String) -> String {
         OutcomeReason.Cause.inputsMissing(cause).text
     }
@@ -13,7 +13,7 @@ package enum MissingInputs {
     /// A reason includes at most this many trailing characters of a folder's path.
     private static let pathLengthMax = 128
 
-    /// Prefixes the cause with the missing tree's role, unless it is the task's own inputs.
+    /// Prefixes `cause` with the missing tree's role, such as checkpoint; plain inputs get none.
     package static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
         if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
         if tree == spec.checkpoint?.start?.tree.digest { return "its checkpoint: \(cause)" }
@@ -28,12 +28,12 @@ package enum MissingInputs {
         return source.map { "the outputs of task \($0.parent): \(cause)" } ?? cause
     }
 
-    /// The reason with which the task fails.
+    /// The failure reason for a task whose inputs are still missing after `wait`.
     package static func finalText(_ cause: String, after wait: Duration) -> String {
         "\(text(cause)); gave up after \(Int(wait.seconds)) s; submit the task again"
     }
 
-    /// The missing-inputs cause of the task's last finished attempt, if any.
+    /// Which inputs the task's last finished attempt lacked; `nil` if that is not why it ended.
     package static func obstacle(to record: TaskRecord) -> OutcomeReason.Cause? {
         record.attempts.last(where: \.phase.isTerminal).flatMap(lack)
     }

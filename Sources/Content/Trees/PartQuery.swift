@@ -7,7 +7,8 @@ package struct PartQuery: Equatable, Sendable {
     package var round: UInt64
     /// The rank's container.
     package var container: ContainerID
-    /// The digest that the rank must confirm as current; `nil` to have it read its folder.
+    /// The digest of the rank's checkpoint files, which it must confirm as current; `nil` asks it
+    /// to read its checkpoint folder.
     package var part: BlobDigest?
 
     /// Makes a query.

@@ -8,10 +8,11 @@ import Table
 /// the shortage lasts, it removes last copies: schedules' older runs, then the largest. Each
 /// removal is first made durable in the task's record.
 struct ResultEviction: Sendable {
-    /// Last copies whose removal is being recorded in their tasks.
+    /// Results with no other copy, whose removal is being recorded in the task table.
     private struct Removal: Sendable {
         var trees: [BlobDigest]
-        /// The table version that must be durable before dropping the trees; `nil` until known.
+        /// The table's change count that must be on disk before the trees are dropped; `nil` until
+        /// known.
         var changeCount: UInt64?
     }
 
@@ -24,9 +25,10 @@ struct ResultEviction: Sendable {
     private let timing: BlobTiming
     private let mutation: NodeMutation?
     private var shortSince: Instant?
-    /// The trees offered to peers and not yet answered.
+    /// The trees that peers were asked to keep, with no answer yet.
     private var handing: Set<BlobDigest> = []
-    /// The trees offered to peers in this shortage, and how many had no known replica.
+    /// The trees that peers were asked to keep in this space shortage, and how many had no known
+    /// replica.
     private var offered: (trees: Set<BlobDigest>, unsharedCount: Int) = ([], 0)
     private var removal: Removal?
 
@@ -34,7 +36,7 @@ struct ResultEviction: Sendable {
         (self.node, self.timing, self.mutation) = (node, timing, mutation)
     }
 
-    /// Whether a shortage is ongoing, so `step` must run again soon.
+    /// Whether space is still short, so the next eviction `step` must run soon.
     var isActive: Bool { shortSince != nil }
 
     /// Runs one eviction step; `trees` are the candidates, largest first.

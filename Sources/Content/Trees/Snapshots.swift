@@ -8,7 +8,7 @@ package import Table
 /// A snapshot may take minutes. So the client's node repeats its query, and gives up only when the
 /// task's node stops answering.
 package struct Snapshots: Sendable {
-    /// A client's request.
+    /// A client's pending request for a snapshot of a task's files.
     private struct Query: Sendable {
         let request: RequestID
         let container: ContainerID
@@ -20,7 +20,7 @@ package struct Snapshots: Sendable {
         var lastHeard: Instant
     }
 
-    /// A peer's query.
+    /// A peer's request for a snapshot of a task's files.
     private struct Remote: Hashable, Sendable {
         let peer: NodeID
         let id: SnapshotID
@@ -29,7 +29,7 @@ package struct Snapshots: Sendable {
     /// How many snapshots may be pending.
     static let countMax = 256
     private static let repeatInterval: Duration = .seconds(1)
-    /// How long the task's node may be silent.
+    /// How long a snapshot request waits without an answer from the task's node before it fails.
     private static let silenceMax: Duration = .seconds(10)
 
     private let node: NodeID
@@ -71,7 +71,7 @@ package struct Snapshots: Sendable {
         return try start(query, Self.files(toLend: container, table), membership, &counter, at: now)
     }
 
-    /// Takes in a peer's query or answer; other messages are ignored.
+    /// Handles a peer's snapshot query or answer; other messages are ignored.
     package mutating func received(
         _ message: BlobMessage, from peer: NodeID, _ table: TaskTable,
         _ counter: inout QueryCounter, at now: Instant
@@ -138,7 +138,7 @@ package struct Snapshots: Sendable {
                     : "does not answer; try again later")
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
-        // An older node lacks `lendQuery`, so ask it for a snapshot, which needs space.
+        // An older node can't serve a kept folder in place, so request a snapshot, which uses disk.
         let message: BlobMessage =
             query.isLending && holder.metadata.features >= .release6
             ? .lendQuery(id, query.container, path: query.path)

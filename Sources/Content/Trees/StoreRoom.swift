@@ -4,9 +4,9 @@ package struct DiskRoom: Hashable, Sendable {
     package var freeBytes: UInt64
     /// The size of the file system.
     package var totalBytes: UInt64
-    /// With less than this free, the task that has written most is stopped.
+    /// The free disk space below which the task that has written the most is stopped.
     package var floorBytes: UInt64
-    /// With less than this free, no task can run.
+    /// The free disk space below which no task can run.
     package var leastBytes: UInt64
     /// Evicting fewer bytes than this would not help tasks.
     package var significantBytes: UInt64
@@ -34,7 +34,7 @@ package struct StoreRoom: Sendable {
         var evictableBytes: UInt64 = 0
         /// The size of trees that unfinished tasks need.
         var pinnedBytes: UInt64 = 0
-        /// The size of the unfetched results that are so new that their owner may be fetching them.
+        /// The size of unfetched results so recent that their owner may be downloading them now.
         var newBytes: UInt64 = 0
     }
 
@@ -68,7 +68,7 @@ package struct StoreRoom: Sendable {
 
     /// The size of the largest new data set that would fit after evicting other trees.
     var dataRoomBytes: UInt64 {
-        // Until a data set is registered, its upload is limited to twice the default budget.
+        // Without `--files-max`, an upload that is not yet a data set may fill twice the budget.
         let ofBudget =
             disk?.isBudgetStrict == true
             ? share(100).less(lastingBytes) : 2 * min(share(100), .max / 2).less(budgetedBytes / 2)
@@ -114,7 +114,7 @@ package struct StoreRoom: Sendable {
         return max(isNearlyFull ? budgetedBytes - share(StoreRoom.lowPercent) : 0, diskExcessBytes)
     }
 
-    /// The bytes of less valuable trees to evict from a filling disk, to spare unfetched results.
+    /// How many bytes of other trees to evict as the disk fills, so unfetched results can stay.
     var diskExcessBytes: UInt64 {
         guard let disk, usedBytes >= disk.significantBytes else { return 0 }
         let working = working(disk, unfetchedBytes)
@@ -129,16 +129,17 @@ package struct StoreRoom: Sendable {
     /// Whether tasks are being stopped for lack of room.
     var isBelowFloor: Bool { disk.map { $0.freeBytes < $0.floorBytes } ?? false }
 
-    /// How many bytes of unfetched results to evict for tasks; zero if it would not help.
+    /// How many bytes of unfetched results to evict to give tasks disk space; 0 if that won't help.
     func diskShortage(_ passing: Passing) -> UInt64 {
         guard let disk, unfetchedBytes >= disk.significantBytes else { return 0 }
         var free = disk.freeBytes + passing.evictableBytes
-        // If tasks can run, they will end and free their inputs twice over: stored and unpacked.
+        // Tasks that can run will end and free both copies of their inputs: stored and unpacked.
         if disk.freeBytes >= disk.leastBytes { free += 2 * passing.pinnedBytes }
         if !isBelowFloor { free += passing.newBytes }
         let floor = [disk.floorBytes, disk.leastBytes].first { free + unfetchedBytes > $0 }
         guard let floor else { return 0 }
-        // Evict only 4/5 of the shortage: each evicted byte also cuts tasks' headroom by 1/4 byte.
+        // Evict only 4/5 of the disk shortage: each evicted byte also lowers the free space
+        // required for tasks by 1/4 byte.
         let byShare = (floor + unfetchedBytes / 4).less(free) / 5 * 4
         return min(byShare, (floor + working(disk, .max)).less(free))
     }
@@ -161,7 +162,7 @@ package struct StoreRoom: Sendable {
 
     private var budgetedBytes: UInt64 { usedBytes - exemptBytes }
 
-    /// The free space reserved for tasks; it grows with `unfetched`, a proxy for their output.
+    /// The free space reserved for tasks' output, estimated from the size of unfetched results.
     private func working(_ disk: DiskRoom, _ unfetched: UInt64) -> UInt64 {
         min(unfetched / 4, disk.totalBytes / 10, StoreRoom.workingBytesMax)
     }

@@ -38,7 +38,7 @@ package struct StoreSurvey: Sendable {
             }
     }
 
-    /// Answers a peer's query, or takes in its answer; other messages are ignored.
+    /// Answers a peer's store usage query, or records a peer's answer; ignores other messages.
     package mutating func received(_ message: BlobMessage, from peer: NodeID, own: StoreUse)
         -> [Action]
     {
@@ -53,7 +53,7 @@ package struct StoreSurvey: Sendable {
         }
     }
 
-    /// Ends a poll and answers its waiting clients, unless it has already ended.
+    /// Ends a survey of peers' store usage, if still open, and answers the waiting clients.
     mutating func finish(_ id: UInt64) -> [Action] {
         guard let ended = round, ended.id == id else { return [] }
         round = nil

@@ -3,7 +3,7 @@ package import Model
 /// The stored trees' sketches, used to estimate how much of another tree is already here.
 package struct StoredSamples: Sendable {
     private var sketches: [BlobDigest: [UInt32]] = [:]
-    /// How often each sample occurs in the sketches.
+    /// For each sampled blob, how often it occurs in the stored trees' sketches.
     private var counts: [UInt32: Int] = [:]
 
     /// How many trees have a sketch.
@@ -23,7 +23,7 @@ package struct StoredSamples: Sendable {
         }
     }
 
-    /// The share of a tree's bytes that is not here, 0…1; it errs towards 1.
+    /// The estimated fraction (0…1) of a tree's bytes that this node lacks; it errs towards 1.
     package func missingShare(of sketch: TreeSketch) -> Double {
         guard !sketch.samples.isEmpty else { return 1 }
         return Double(sketch.samples.count { counts[$0] == nil }) / Double(sketch.samples.count)

@@ -13,7 +13,7 @@ package struct TreeCopies: Sendable {
         case outputs(ContainerID)
         case checkpoint(ContainerID)
         case repair
-        /// This node wants to drop its own copy.
+        /// The copy lets this node evict its own.
         case eviction
     }
 
@@ -151,7 +151,10 @@ package struct TreeCopies: Sendable {
         return added.map { .send(blobs: .keep(id, wait.request), to: $0) }
     }
 
-    /// Orders the peers; large uploads and checkpoints go to the same peers, to reuse blobs.
+    /// Orders peers by preference for storing a copy.
+    ///
+    /// All of a node's large uploads and checkpoints prefer the same peers, so that their blobs are
+    /// reused.
     private func ranked(_ peers: [NodeID], for wait: Wait) -> [NodeID] {
         let hasVersions =
             switch wait.owner {

@@ -81,7 +81,7 @@ struct TreeFetches: Sendable {
     mutating func stored(_ tree: BlobDigest) -> [Action] {
         guard let demand = demands.removeValue(forKey: tree) else { return [] }
         let answers = answer(demand, .stored, receivedBytes: queue[.tree(tree)]?.receivedBytes ?? 0)
-        // A running transfer keeps its slot until the store reports its end.
+        // A running fetch keeps its slot in the queue until the blob store reports that it ended.
         if source(of: tree) == nil { queue.remove(.tree(tree)) }
         return answers + (demand.isOwn ? [.treeArrived(tree)] : [])
     }
@@ -95,7 +95,7 @@ struct TreeFetches: Sendable {
             return advance(peers)
         }
         switch result {
-        // `complete` without a stored tree means that it was lost again, so refetch it.
+        // If the fetch completed but the tree is not stored, it has been lost since: refetch it.
         case .complete, .missing: queue.sourceFailed(root, problem: nil)
         case .peerFailed(let problem): queue.sourceFailed(root, problem: problem)
         case .storeFailed(let cause): return fail(tree, .refused, cause: cause) + advance(peers)

@@ -10,15 +10,16 @@ package struct TreeIndex: Sendable {
         fileprivate var outputCount: Int32 = 0
         fileprivate var unfetchedCount: Int32 = 0
         fileprivate var fetchedCount: Int32 = 0
-        /// The task or array that last referenced the tree as unfetched.
+        /// The most recent task or array to reference the tree as an unfetched result.
         fileprivate(set) var owner: TaskID?
-        /// When the newest referencing task ended, or else was submitted.
+        /// The latest end time (or submission time, if unfinished) of the tasks that reference the
+        /// tree.
         fileprivate(set) var time: WallTime
         /// The node that last made or used the tree, and so is likely to have it.
         package fileprivate(set) var likelyHolder: NodeID?
         /// The tree's sketch, if a task supplied one.
         package fileprivate(set) var sketch: TreeSketch?
-        /// The node that took the upload, if the tree is a kept version of a data set.
+        /// The node that received the upload, if the tree is a retained version of a data set.
         fileprivate(set) var origin: NodeID?
 
         /// Whether the tree is a kept version of a data set.
@@ -33,7 +34,7 @@ package struct TreeIndex: Sendable {
         package var isUnfetched: Bool { unfetchedCount > 0 }
         /// Whether the tree is exempt from the default budget: an unfetched result or a data set.
         package var isLasting: Bool { isUnfetched || isDataSet }
-        /// Whether the tree is an output that all its tasks' owners have fetched or given up.
+        /// Whether the tree is an output that every owner has fetched or discarded.
         var isFetched: Bool { isOutput && fetchedCount == outputCount }
     }
 
@@ -43,7 +44,7 @@ package struct TreeIndex: Sendable {
         let owner: TaskID
         /// The chunk number, if the record is a chunk.
         let chunk: Int?
-        /// The number of the result page that this record is, or that covers this chunk.
+        /// For a result page, its number; for a chunk, the number of the page with its result.
         let page: Int?
         let references: [TreeReference]
         /// The submitter of the owning task.
@@ -57,7 +58,7 @@ package struct TreeIndex: Sendable {
 
     private let mutation: NodeMutation?
     private var entries: [TaskID: Entry] = [:]
-    /// The chunks and result pages that have an entry, by array.
+    /// The indexed chunks and result pages of each array.
     private var parts: [TaskID: Set<TaskID>] = [:]
     /// Collected chunks that stay indexed until their result page arrives, by array and number.
     private var unpaged: [TaskID: [Int: TaskID]] = [:]
@@ -155,7 +156,7 @@ package struct TreeIndex: Sendable {
         var changed = name(in: record, table)
         for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
         guard case .results(let array, let page) = spec.arrayRole else { return changed }
-        // Reindex the page's chunk rows: the page says whether their results were fetched.
+        // Reindex the chunks on this result page, which says whether their results were fetched.
         for row in table.chunkRows(withResultsOn: record, page: page, of: array) {
             changed += name(in: row, table)
         }
@@ -310,13 +311,13 @@ extension TaskSpec {
     /// The tree with the `--each-line` entries of an array, or of a chunk's array.
     package var entries: FileTree? { array?.entries ?? chunk?.entries }
 
-    /// The trees that come with the task's submission.
+    /// The trees uploaded with the task's submission.
     package var uploads: [FileTree] {
         [files?.inputs, entries].compactMap { $0 } + (software?.folders.map(\.tree) ?? [])
             + (checkpoint?.startTrees ?? [])
     }
 
-    /// The digests of `uploads`.
+    /// The digests of the trees uploaded with the task's submission.
     package var submittedTrees: [BlobDigest] { uploads.map(\.digest) }
 
     /// The trees that the task's record names as its inputs: its uploads and its data sets.

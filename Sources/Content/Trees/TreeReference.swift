@@ -12,7 +12,7 @@ struct TreeReference: Equatable, Sendable {
         case inputs
         /// Final outputs; they are still pinned while an unfinished task imports them.
         case files
-        /// A final log.
+        /// The stored log of an ended attempt.
         case log
     }
 
@@ -25,7 +25,7 @@ struct TreeReference: Equatable, Sendable {
         case over
     }
 
-    /// A reference, the node that made or used its tree, and when.
+    /// A tree reference, with the node that produced or used the tree and the time it did so.
     typealias Found = (reference: TreeReference, node: NodeID?, time: WallTime?)
 
     let tree: BlobDigest
@@ -79,7 +79,7 @@ struct TreeReference: Equatable, Sendable {
         }
     }
 
-    /// Marks each reference as still awaited or not; trees such as logs follow the task's results.
+    /// Marks each reference as unfetched or not; logs count as unfetched while any result is.
     private static func rate(_ found: [Found], by results: [KeptResult]) -> [Found] {
         guard !results.isEmpty else { return found }
         let isAwaited = results.contains(where: \.fate.isAwaited)

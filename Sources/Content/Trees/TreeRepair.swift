@@ -13,7 +13,7 @@ package struct TreeRepair: Sendable {
         case over
     }
 
-    /// Trees that wait for their turn, pinned ones first.
+    /// A queue of trees to check or replicate, pinned ones first.
     private struct Backlog: Sendable {
         private var members: Set<BlobDigest> = []
         private var pinned: ArraySlice<BlobDigest> = []
@@ -39,7 +39,7 @@ package struct TreeRepair: Sendable {
     private static let batchInterval: Duration = .seconds(1)
     /// The time between two batches of replica checks while the node is leaving.
     private static let handoverInterval: Duration = .milliseconds(10)
-    /// How many copies run at a time.
+    /// How many trees are copied to peers at a time.
     private static let copiesMax = FetchQueue.backgroundMax
 
     private let timing: BlobTiming
@@ -64,7 +64,7 @@ package struct TreeRepair: Sendable {
     /// How many trees wait for a check or a copy.
     var backlogCount: Int { unchecked.count + lacking.count }
 
-    /// Whether a leaving node has done what it can for its trees.
+    /// Whether a leaving node has finished, or given up, copying its trees to peers.
     package var isHandoverOver: Bool { handover == .over }
 
     /// Another node that is known to store a tree.
@@ -78,7 +78,7 @@ package struct TreeRepair: Sendable {
 
     // MARK: Events
 
-    /// Records another holder of a stored tree; `nil` when the tree is gone from here.
+    /// Records a peer that also stores a tree; pass `nil` once this node no longer stores it.
     mutating func setPartner(_ peer: NodeID?, of tree: BlobDigest) { partners[tree] = peer }
 
     /// Schedules a replica check for a tree that may just have been stored or referenced.
@@ -132,7 +132,7 @@ package struct TreeRepair: Sendable {
         return scheduleNext(hasTrees: true, at: now) + copies
     }
 
-    /// Handles the end of a repair copy; a tree that no peer took waits for the next audit.
+    /// Handles a finished copy; a tree that no peer accepted is retried at the next periodic check.
     mutating func copied(
         isStored: Bool, _ stored: TreeRetention, _ index: TreeIndex, at now: Instant
     ) -> [Action] {
@@ -160,7 +160,7 @@ package struct TreeRepair: Sendable {
         return rescan(at: now)
     }
 
-    /// Cancels the handover when the node no longer leaves.
+    /// Cancels the handover of trees to peers, because the node is no longer leaving.
     mutating func cancelHandover() { handover = .none }
 
     // MARK: Steps

@@ -40,11 +40,11 @@ package struct TreeRetention: Sendable {
     package private(set) var room = StoreRoom()
     /// The size last reported to the store as exempt from its budget.
     private var toldExemptBytes: UInt64 = 0
-    /// Whether the store has reported its usage since the last drop.
+    /// Whether the blob store has reported its usage since trees were last dropped.
     private var isUsageCurrent = true
     /// Since when the node has continuously held a lease, which proves cluster contact.
     private var inTouchSince: Instant?
-    /// Whether the task table has matched a peer's since `inTouchSince`.
+    /// Whether the task table has matched a peer's since the node last gained its lease.
     private var hasTableAgreed = false
     private var alarm = Alarm(.sweep)
 
@@ -57,7 +57,7 @@ package struct TreeRetention: Sendable {
     /// How many trees are stored.
     package var count: Int { trees.count }
 
-    /// The stored trees, in no particular order.
+    /// The digests of the undamaged stored trees, in no particular order.
     var digests: some Sequence<BlobDigest> { trees.keys.lazy.filter { !damaged.contains($0) } }
 
     package subscript(tree: BlobDigest) -> StoredTree? {
@@ -221,10 +221,10 @@ package struct TreeRetention: Sendable {
         return (Array(chosen.prefix(TreeRetention.droppedMax)), isSettled, actions)
     }
 
-    /// Schedules an early sweep.
+    /// Schedules an early sweep for trees to drop.
     mutating func sweepSoon(at now: Instant) -> [Action] { alarm.set(now + pause) }
 
-    /// Forgets trees that the store is to drop, and returns them.
+    /// Removes the chosen trees from the inventory, and returns them for the blob store to delete.
     mutating func drop(_ chosen: [BlobDigest]) -> [StoredTree] {
         let dropped = chosen.compactMap { trees[$0]?.stored }
         for tree in dropped { remove(tree.digest) }
@@ -252,7 +252,7 @@ package struct TreeRetention: Sendable {
         }.sorted()
     }
 
-    /// Picks trees to evict; fetched outputs may go at once, even if the table is stale.
+    /// Picks trees to evict; fetched outputs need no grace period and no up-to-date task table.
     private func evictions(
         _ index: TreeIndex, isTableCurrent: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
     ) -> [BlobDigest] {

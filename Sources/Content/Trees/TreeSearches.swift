@@ -9,11 +9,11 @@ package struct TreeSearches: Sendable {
         /// A repeated submission whose inputs are not on this node.
         case submission(RequestID)
         case fetch(tried: [NodeID])
-        /// A search for damaged copies of a tree that no peer has intact.
+        /// A search for partial copies from which to rebuild a tree that no peer has intact.
         case mending
-        /// A client that counts copies.
+        /// A client's request to count the copies of trees.
         case census(RequestID)
-        /// A client that wants all holders.
+        /// A client's request to list all nodes that store the trees.
         case listing(RequestID)
         /// A repair check, which ignores leaving peers and asks only part of a large cluster.
         case repair
@@ -26,17 +26,17 @@ package struct TreeSearches: Sendable {
     package struct Findings: Sendable {
         let owner: Owner
         let trees: [BlobDigest]
-        /// The holders of each tree that has any, in the order of their answers.
+        /// For each tree found, the nodes that store it, in the order in which they answered.
         var holders: [BlobDigest: [NodeID]] = [:]
     }
 
     private struct Search: Sendable {
         var findings: Findings
-        /// The trees for which two holders must be found.
+        /// The trees for which the search must find two nodes with a copy, rather than one.
         let twice: Set<BlobDigest>
         /// The peers to skip: excluded, or already asked for every missing tree.
         var covered: Set<NodeID>
-        /// The questions of the current wave that have no answer yet.
+        /// The trees that each peer was asked about in the current wave, until it answers.
         var unanswered: [NodeID: [BlobDigest]] = [:]
         var waveCount = 0
         var isRepeated = false
@@ -52,11 +52,11 @@ package struct TreeSearches: Sendable {
 
     /// How many searches run at a time for clients; fetches and repair have their own bounds.
     static let countMax = 4_096
-    /// How many peers one wave asks.
+    /// How many peers a search asks at once.
     static let waveSize = 32
     /// How long a peer has to answer; it is asked twice.
     static let answerWait: Duration = .seconds(1)
-    /// How long slower peers may still answer once every tree has a holder.
+    /// How long to wait for slower peers once a copy of every tree has been found.
     private static let linger: Duration = .milliseconds(50)
     private static let repairWavesMax = 3
 
@@ -104,7 +104,7 @@ package struct TreeSearches: Sendable {
         return [.timer(.trees(.search(id)), due: search.due)]
     }
 
-    /// Asks the silent peers again, or goes on without them.
+    /// Repeats a search's query to peers that have not answered, or continues without them.
     mutating func expired(_ id: UInt64, peers: [NodeID], at now: Instant) -> [Action] {
         guard var search = searches[id], search.due <= now else { return [] }
         if search.isRepeated || search.missing.isEmpty {

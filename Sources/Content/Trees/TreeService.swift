@@ -44,7 +44,7 @@ package struct TreeService: Sendable {
 
     /// How many peers, in rendezvous hashing order, a search for a tree asks first.
     private static let likelyRanks = 3
-    /// The most remembered hints about which peer stores an unreferenced tree.
+    /// How many hints are kept about which peer stores an unreferenced tree.
     private static let hintsMax = 64
 
     private let node: NodeID
@@ -180,7 +180,7 @@ package struct TreeService: Sendable {
         repair.startHandover(hasTrees: stored.count > 0, at: now)
     }
 
-    /// Resets the handover once it is finished or cancelled.
+    /// Resets the handover of this node's trees to peers, once it is finished or canceled.
     package mutating func cancelHandover() {
         avoided = []
         repair.cancelHandover()
@@ -189,7 +189,7 @@ package struct TreeService: Sendable {
     /// Whether any reachable peer can store trees.
     package var hasPeers: Bool { !peers.isEmpty }
 
-    /// The peers that are asked to take copies.
+    /// The peers that may be asked to store copies of trees.
     private var keepers: [NodeID] {
         avoided.isEmpty ? peers : peers.filter { !avoided.contains($0) }
     }

@@ -1,14 +1,14 @@
 /// An array's progress.
 package struct ArrayProgressView: Codable, Hashable, Sendable {
-    /// The number of members.
+    /// The number of array members.
     package var members: Int
     /// The number of chunks.
     package var chunks: Int
-    /// How many members are in each state; every state has a key, and they add up to `members`.
+    /// How many array members are in each state; every state has a key, and the sum is `members`.
     package var counts: [String: Int]
-    /// The failed or lost members, as ranges; only in single-task replies.
+    /// The indices of failed or lost array members, as ranges; only in single-task replies.
     package var failedIndices: String?
-    /// The nodes and GPUs where members failed, as text; only in single-task replies.
+    /// The nodes and GPUs where array members failed, as text; only in single-task replies.
     package var failedOn: String?
     /// Why no more chunks start, if the array was stopped before its last one.
     package var stopReason: String?
@@ -46,9 +46,9 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
 package struct MemberView: Codable, Hashable, Sendable {
     /// The array's ID.
     package var array: String
-    /// The member's index.
+    /// The array member's index.
     package var index: UInt32
-    /// The number of its chunk, from 0.
+    /// The number of the array member's chunk, from 0.
     package var chunk: Int
     /// The array member's input text; absent if it has none, or no reachable node stores it.
     package var entry: String?
@@ -66,9 +66,9 @@ package struct MemberView: Codable, Hashable, Sendable {
 package struct MemberEndView: Codable, Hashable, Sendable {
     /// `complete`, `failed`, `canceled` or `lost`.
     package var state: RunState
-    /// The member's exit code, if any.
+    /// The array member's exit code, if any.
     package var exitCode: Int32?
-    /// Details on why the member ended, if any.
+    /// Details on why the array member ended, if any.
     package var reason: String
     /// `reason` in machine-readable form; absent if `reason` is empty, and before 0.5.0.
     package var causes: [TaskCause]?
@@ -91,11 +91,11 @@ package struct MemberEndView: Codable, Hashable, Sendable {
 package struct ChunkView: Codable, Hashable, Sendable {
     /// The chunk's number, from 0.
     package var number: Int
-    /// The chunk's members, as ranges.
+    /// The indices of the chunk's array members, as ranges.
     package var indices: String
     /// `complete`, `failed`, `canceled` or `lost`.
     package var state: RunState
-    /// The members that failed or were lost, as ranges.
+    /// The indices of the array members that failed or were lost, as ranges.
     package var failedIndices: String?
     /// The container's exit code, if any.
     package var exitCode: Int32?

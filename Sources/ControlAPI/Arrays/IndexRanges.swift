@@ -13,14 +13,14 @@ package struct IndexRanges: Hashable, Sendable {
 
     /// The indices; not empty, and within their bounds.
     package var indices: MemberIndices
-    /// The number after `%`: how many chunks may run at once.
+    /// How many chunks may run at once: the number after `%`, as in `0-99%4`.
     package var parallelMax: Int?
 
-    /// The step limit for merging the ranges; a range takes one step unless ranges interleave.
+    /// The most iterations for merging the index ranges; each takes one, unless ranges interleave.
     private static let mergeStepsMax = 1 << 22
     private static let forms = "use INDEX, FIRST-LAST or FIRST-LAST:STEP, separated by commas"
 
-    /// Reads the text.
+    /// Parses array indices such as `1-1000:2,7%4`.
     ///
     /// - Throws: `InvalidInput` with the range that is wrong and how to write it.
     package init(_ text: String) throws(InvalidInput) {

@@ -2,16 +2,16 @@
 package struct MemberID: Hashable, Sendable, CustomStringConvertible {
     /// The array's ID, or a unique prefix or suffix.
     package var array: String
-    /// The member's index.
+    /// The array member's index.
     package var index: UInt32
 
-    /// Names a member.
+    /// Creates the ID of an array member.
     package init(array: String, index: UInt32) {
         self.array = array
         self.index = index
     }
 
-    /// Reads part of an ID, `_` and an index; `nil` for any other text.
+    /// Parses `ARRAY_INDEX`, where the array's ID may be abbreviated; `nil` for any other text.
     package init?(_ text: String) {
         let parts = text.fields(separatedBy: "_")
         guard parts.count == 2, !parts[0].isEmpty,

@@ -1,18 +1,19 @@
-/// The reply to `GET /v1/tasks/{id}/members`: state counts for equal groups (cells) of members.
+/// The reply to `GET /v1/tasks/{id}/members`: state counts for equal-sized groups (cells) of array
+/// members.
 package struct MemberMapView: Codable, Hashable, Sendable {
     /// How many members the array has.
     package let members: Int
-    /// The position in the array of the first member covered, from 0.
+    /// The position (from 0) of the first array member that the map covers.
     package let from: Int
-    /// The position after the last member covered.
+    /// The position just after the last array member that the map covers.
     package let to: Int
     /// How many array members each cell (group) covers; the last cell may cover fewer.
     package let cellSize: Int
-    /// The lowest index in each cell (group) of array members.
+    /// The lowest array index in each cell; a cell is a group of consecutive array members.
     package let first: [UInt32]
-    /// The highest index in each cell (group) of array members.
+    /// The highest array index in each cell; a cell is a group of consecutive array members.
     package let last: [UInt32]
-    /// For each state that occurs, the count of array members in that state, per cell (group).
+    /// For each state that occurs, its count in each cell (a group of consecutive array members).
     package let counts: [String: [Int]]
 
     enum CodingKeys: String, CodingKey {

@@ -1,12 +1,12 @@
 /// One line of the reply to `GET /v1/tasks/{id}/rows`: a task, or a member of an array.
 package struct RowView: Codable, Hashable, Sendable {
-    /// The member's index; absent for a task.
+    /// The array member's index; absent for a single task.
     package var index: UInt32?
     /// The array member's `--grid` values, in the order of the grid's parameter names.
     package var values: [String]?
     /// The array member's input text; absent if it has none, or no reachable node stores it.
     package var entry: String?
-    /// The state.
+    /// The state of the task or array member.
     package var state: RunState
     /// The program's exit code, once there is one.
     package var exitCode: Int32?

@@ -3,7 +3,7 @@ package struct RunningChunksView: Codable, Hashable, Sendable {
     struct Attempt: Codable, Hashable, Sendable {
         var task: String
         var state: RunState
-        /// The index of a chunk's first member; absent for a single task.
+        /// The index of a chunk's first array member; absent for a single task.
         var member: UInt32?
     }
 

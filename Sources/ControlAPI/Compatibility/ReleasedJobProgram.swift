@@ -4,7 +4,7 @@ import EmbeddedFiles
 ///
 /// It never changes, and is sent only while some node lacks the client's supervisor.
 package enum ReleasedJobProgram {
-    /// The program's text, stripped of comments and indentation to keep each job's spec small.
+    /// The Slurm job's shell script, stripped of comments and indentation to keep the spec small.
     package static func text(hasSeveralNodes: Bool) -> String {
         let files = (hasSeveralNodes ? [magpie_slurm_nodes()] : []) + [magpie_slurm_job()]
         return files.flatMap { UnsafeBufferPointer(start: $0.bytes, count: $0.count) }

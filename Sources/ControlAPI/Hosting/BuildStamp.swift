@@ -20,7 +20,7 @@ package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible 
         (version, self.time, hash) = (words[0], time, words.count == 3 ? words[2] : "")
     }
 
-    /// The stamp as a `BUILD` line.
+    /// The version, commit time and content hash, as the line in a build's `BUILD` file.
     package var line: String { hash.isEmpty ? version : "\(version) \(time) \(hash)" }
 
     /// The build's name, also used for its folder on a host.

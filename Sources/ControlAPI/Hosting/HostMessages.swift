@@ -11,13 +11,13 @@ package enum HostRequest: Codable, Sendable {
     case check(option: String, values: [String])
     /// Locks out other `client cluster` commands until the agent exits.
     case lock
-    /// Reports the node's state and what these options would change; later requests apply them.
+    /// Reports the node's state and what these options would change, without applying them yet.
     case inspect(HostOptions)
     /// Makes a short-lived join token for `count` nodes.
     case invite(count: Int)
     /// Revokes the token from `invite`.
     case revokeInvitation
-    /// Starts the node from the agent's build; restores its old options if it fails.
+    /// Starts the node with the host agent's own build; on failure, restores the previous options.
     case start(HostEntry)
     /// Stops and disables the node and its tasks; with `leaves`, hands its work over first.
     ///
@@ -29,7 +29,7 @@ package enum HostRequest: Codable, Sendable {
     case observe
     /// Tests whether this host can connect to these addresses.
     case dial([String])
-    /// Evicts the members that this node has replaced on its host.
+    /// Evicts this host's former nodes, which the current node has replaced.
     case evictPredecessors
 }
 
@@ -47,9 +47,9 @@ package enum HostEntry: Codable, Equatable, Sendable {
 package struct HostReply: Codable, Sendable {
     /// Why the request has failed, and what to do.
     package var failure: String?
-    /// The node after `inspect` or `start`.
+    /// The node's state, in reply to an `inspect` or `start` request.
     package var report: HostReport?
-    /// The answer to `invite`.
+    /// How a new node joins the cluster (seed address and token), in reply to an `invite` request.
     package var entry: HostEntry?
     /// The answer to `dial`: the addresses that could not be reached.
     package var blocked: [String]?
@@ -60,7 +60,7 @@ package struct HostReply: Codable, Sendable {
     package init() {}
 }
 
-/// A host and its node.
+/// The state of a host and its node, as reported to `client cluster`.
 package struct HostReport: Codable, Sendable {
     /// The cluster that the data directory belongs to.
     package var cluster: String?
@@ -94,7 +94,7 @@ package struct HostReport: Codable, Sendable {
     package var service: String?
     /// The limits the node enforces, such as `memory`.
     package var enforced: [String] = []
-    /// What the host lacks, each with its remedy.
+    /// The requirements for a node that the host does not meet, each with its remedy.
     package var remedies: [String] = []
 
     /// What to do on the host if other nodes cannot connect to its node.
@@ -105,7 +105,7 @@ package struct HostReport: Codable, Sendable {
     /// The port that is probed to check that the firewall lets ranks connect.
     package static let rankPort: UInt16 = 29_999
 
-    /// Makes the report of an empty host.
+    /// Makes the report for a host that has no node.
     package init() {}
 
     /// The node as it sees itself.
@@ -121,7 +121,7 @@ package struct HostReport: Codable, Sendable {
 
 /// Encodes requests and replies as JSON lines.
 package enum HostLine {
-    /// The JSON, without a newline.
+    /// Encodes a message as JSON, without a trailing newline.
     package static func encode(_ value: some Encodable) throws -> String {
         String(decoding: try JSONEncoder().encode(value), as: UTF8.self)
     }

@@ -8,7 +8,7 @@ package struct AddScheduleRequest: Codable, Hashable, Sendable {
     package var cron: String
     /// The IANA time zone of the expression; UTC when absent.
     package var timeZone: String?
-    /// `forbid` or `allow`; `forbid` when absent.
+    /// Whether runs of the schedule may overlap: `forbid` (the default) or `allow`.
     package var overlap: String?
     /// How late a run may start; by default, until the next is due.
     package var deadlineSeconds: Double?
@@ -52,7 +52,7 @@ package struct AddScheduleRequest: Codable, Hashable, Sendable {
 extension AddScheduleRequest: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["spec": SpecView.self] }
 }
 

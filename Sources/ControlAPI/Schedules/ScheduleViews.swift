@@ -12,7 +12,7 @@ package struct ScheduleView: Codable, Hashable, Sendable {
     package var cron: String
     /// The IANA time zone of the expression.
     package var timeZone: String
-    /// `forbid` or `allow`.
+    /// Whether runs of the schedule may overlap: `forbid` or `allow`.
     package var overlap: String
     /// How late a run may start; if absent, until the next is due.
     package var deadlineSeconds: Double?
@@ -22,7 +22,7 @@ package struct ScheduleView: Codable, Hashable, Sendable {
     package var submitter: String?
     /// When the schedule was added.
     package var submitted: String
-    /// When the next run is due; absent unless it is active.
+    /// When the next run is due; absent unless the schedule is active.
     package var nextRun: String?
     /// The newest run.
     package var lastRun: ScheduleRunView?
@@ -60,9 +60,9 @@ package struct ScheduleRunView: Codable, Hashable, Sendable {
     package var manual: Bool
     /// `skipped`, or the task's state; absent when that is no longer known.
     package var state: RunState?
-    /// How many runs were skipped, from this one on.
+    /// How many consecutive runs were skipped, starting with this one.
     package var skipped: UInt64?
-    /// The task, while it is kept; its `reason` says why a run was skipped.
+    /// The run's task, until it is collected; its `reason` says why a run was skipped.
     package var task: TaskView?
 
     /// Makes a view.

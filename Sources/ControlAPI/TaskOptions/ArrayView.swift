@@ -4,13 +4,14 @@ package import Model
 package struct ArrayView: Codable, Hashable, Sendable {
     /// The array members' indices, in the syntax of `IndexRanges`, such as `1-100:2,7`.
     package var indices: String
-    /// The tree with each array member's input text; only requests have, and need, its digest.
+    /// The tree with each array member's input text; its digest is required in requests and omitted
+    /// in replies.
     package var entries: TreeView?
-    /// How many members run in one container, one after another.
+    /// How many array members run in one container, one after another.
     package var chunk: Int?
     /// How many chunks may run at once.
     package var maxParallel: Int?
-    /// The array stops when this many members have failed or were lost.
+    /// The array stops once this many of its members have failed or been lost.
     package var maxFailures: Int?
 
     enum CodingKeys: String, CodingKey, CaseIterable {
@@ -93,7 +94,7 @@ package struct ArrayView: Codable, Hashable, Sendable {
 extension ArrayView: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["entries": TreeView.self] }
 }
 

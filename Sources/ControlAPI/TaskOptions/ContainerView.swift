@@ -4,7 +4,7 @@ import Model
 ///
 /// Each property has an entry in `options`.
 package struct ContainerView: Hashable, Sendable {
-    /// `USER[:GROUP]`, names or numbers.
+    /// The user to run as: `USER[:GROUP]`, by name or numeric ID.
     package var user: String?
     /// The container's host name.
     package var hostname: String?
@@ -148,7 +148,9 @@ extension OptionType<String, Int32> {
 }
 
 extension OptionType<[String], [String]> {
-    /// A list in JSON, and one word on the command line; an empty list differs from an absent one.
+    /// The `entrypoint` option's type: a list in JSON, and one word on the command line.
+    ///
+    /// An empty list differs from an absent one.
     fileprivate static let entrypoint = Self(
         schema: list(of: .text).schema, parse: { $0 }, format: { [[$0.joined(separator: " ")]] },
         read: { $0 == [""] ? [] : $0 }, show: { $0 }

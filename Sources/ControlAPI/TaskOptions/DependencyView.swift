@@ -4,7 +4,7 @@ package import Model
 package struct DependencyView: Codable, Hashable, Sendable {
     /// The parent's ID; in a request, also a unique prefix or suffix.
     package var task: String
-    /// `success`, `any`, `failure`, `start` or `member`; `success` when absent.
+    /// The condition on the parent: `success` (the default), `any`, `failure`, `start` or `member`.
     package var condition: String?
     /// The path in the parent's outputs that becomes an input; empty for all of them.
     package var upload: String?
@@ -40,7 +40,7 @@ package struct DependencyView: Codable, Hashable, Sendable {
 package struct DependencyStatusView: Codable, Hashable, Sendable {
     /// The parent's ID.
     package var task: String
-    /// `success`, `any`, `failure`, `start` or `member`.
+    /// The condition on the parent: `success`, `any`, `failure`, `start` or `member`.
     package var condition: String
     /// The path in the parent's outputs that becomes an input; empty for all of them.
     package var upload: String?
@@ -86,7 +86,7 @@ extension DependencyView: KnownFields {
 }
 
 extension OptionType<[DependencyView], [Dependency]> {
-    /// A list of JSON objects that `client run` builds from several flags.
+    /// The `dependencies` option: JSON objects that `client run` builds from several flags.
     static let dependencies = Self(
         schema: [
             #""type": "array""#, #""maxItems": \#(Dependency.countMax)"#,

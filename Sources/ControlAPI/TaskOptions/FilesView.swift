@@ -57,7 +57,7 @@ package struct FilesView: Codable, Hashable, Sendable {
 extension FilesView: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["inputs", "download", "program"] }
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["inputs": TreeView.self] }
 }
 
@@ -84,7 +84,8 @@ extension TreeView: KnownFields {
 }
 
 extension OptionType<FilesView, TaskFiles> {
-    /// A JSON object that `client run` builds from several flags, after the upload.
+    /// The `files` option's type: a JSON object that `client run` builds after the upload from
+    /// several flags.
     static let files = Self(
         schema: [
             #""type": "object""#,

@@ -57,7 +57,7 @@ extension OptionType<[String], ResourceCounts> {
 }
 
 extension OptionType<UInt32, UInt32> {
-    /// A number of GPUs; the flag also takes Slurm's `gpu:2`, and explains Docker's forms.
+    /// A GPU count; the flag also takes Slurm's `gpu:2`, and rejects Docker's `all` with advice.
     static let gpuCount: Self = {
         let number = count(in: 0...Quantities.resourceCountMax)
         var type: Self = number.converted(read: { $0 }, show: { $0 == 0 ? nil : $0 })

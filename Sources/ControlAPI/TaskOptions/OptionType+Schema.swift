@@ -31,7 +31,7 @@ extension OptionType {
         accepting(only: [##""$ref": "#/components/schemas/\##(name)""##])
     }
 
-    /// Replaces the request schema.
+    /// A copy of this type whose JSON schema for requests is the key-value pairs in `members`.
     func accepting(only members: [String]) -> Self {
         var type = self
         type.stricterSchema = members

@@ -134,7 +134,7 @@ extension OptionType<UInt32, UInt32> {
 }
 
 extension OptionType<UInt64, UInt64> {
-    /// Bytes, with a unit on the command line.
+    /// A size option: bytes in JSON, and a number with a unit on the command line.
     static func size(atLeast minimum: UInt64) -> Self {
         Self(
             schema: [#""type": "integer""#], flagNote: " Takes a size such as 512M or 2G.",
@@ -149,7 +149,9 @@ extension OptionType<UInt64, UInt64> {
 }
 
 extension OptionType<Double, Duration> {
-    /// Seconds, rounded to milliseconds, with a unit on the command line; `bounds` is the range in words.
+    /// A duration option: seconds in JSON, rounded to milliseconds, and `30s` or `7d` as a flag.
+    ///
+    /// `bounds` describes `range` in error messages.
     static func duration(
         in range: ClosedRange<Double>, _ bounds: String
     ) -> Self {

@@ -14,7 +14,7 @@ package struct RetryChanges: Hashable, Sendable {
 
     static let options = TaskOption.all.filter { fieldNames.contains($0.key) }
 
-    /// Changes nothing.
+    /// Makes an empty set of changes.
     package init() {}
 
     /// Validates the options, and sets them in a spec.
@@ -29,13 +29,13 @@ package struct RetryChanges: Hashable, Sendable {
 }
 
 extension RetryChanges: KnownFields {
-    /// Reads every option that is present.
+    /// Decodes the options that the JSON object contains.
     package init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: JSONKey.self)
         for option in Self.options { try option.decode(fields, &view) }
     }
 
-    /// Writes every option that is present.
+    /// Encodes the options that are set.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: JSONKey.self)
         for option in Self.options { try option.encode(view, &fields) }

@@ -6,7 +6,7 @@ package struct SoftwareView: Codable, Hashable, Sendable {
     package struct Folder: Codable, Hashable, Sendable {
         /// The mount path in the container.
         package var path: String
-        /// The content; the digest is required in requests and omitted in replies.
+        /// The installed folder's files; the digest is required in requests and omitted in replies.
         package var tree: TreeView
     }
 
@@ -18,9 +18,9 @@ package struct SoftwareView: Codable, Hashable, Sendable {
         package var target: String
     }
 
-    /// The folders.
+    /// The installed folders to mount in the container.
     package var folders: [Folder]
-    /// The links.
+    /// The symbolic links to create in the container.
     package var links: [Link]?
     /// Directories that go before the container's own `PATH`.
     package var searchPath: [String]?
@@ -121,7 +121,7 @@ extension SoftwareView.Link {
 extension SoftwareView: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// The lists of objects.
+    /// The JSON keys that hold arrays of objects, with their element types.
     package static var lists: [String: any KnownFields.Type] {
         ["folders": Folder.self, "links": Link.self]
     }
@@ -130,7 +130,7 @@ extension SoftwareView: KnownFields {
 extension SoftwareView.Folder: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["path", "tree"] }
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["tree": TreeView.self] }
 }
 
@@ -140,7 +140,7 @@ extension SoftwareView.Link: KnownFields {
 }
 
 extension OptionType<SoftwareView, TaskSoftware> {
-    /// A JSON object that `client run` builds from several flags, after the upload.
+    /// The `software` option: a JSON object that `client run` builds from flags, after the upload.
     static let software = Self(
         schema: [##""$ref": "#/components/schemas/Software""##],
         parse: { _ in SoftwareView(TaskSoftware()) }, format: { _ in [] },

@@ -2,7 +2,7 @@ import Model
 
 /// The options that let a task keep its progress.
 extension SpecView {
-    /// The checkpoint options; `checkpoint` is first, since the others modify its value.
+    /// The checkpoint options; `checkpoint` must come first, since the others amend what it sets.
     static let checkpointOptions: [TaskOption] = [
         TaskOption(
             "checkpoint", .init("checkpoint", value: "dir"),
@@ -110,7 +110,7 @@ extension TaskSpec {
 }
 
 extension String {
-    /// The path's components, without `.`.
+    /// The path's components, omitting any that is `.`.
     fileprivate var pathNames: [String] {
         utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
             .filter { $0 != "." }

@@ -121,14 +121,14 @@ extension SpecView {
 extension SpecView: Codable {
     private static let commandKey = JSONKey("command")
 
-    /// Reads the command and every option that is present.
+    /// Decodes the command and the options that the JSON object contains.
     package init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: JSONKey.self)
         self.init(command: try fields.decode([String].self, forKey: SpecView.commandKey))
         for option in TaskOption.all { try option.decode(fields, &self) }
     }
 
-    /// Writes the command and every option that is present.
+    /// Encodes the command and the options that are set.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: JSONKey.self)
         try fields.encode(command, forKey: SpecView.commandKey)

@@ -1,6 +1,6 @@
 package import Model
 
-/// The option that gives a task data sets.
+/// The option that mounts data sets in a task.
 extension SpecView {
     static let dataOptions: [TaskOption] = [
         TaskOption(
@@ -81,7 +81,7 @@ extension DataMount {
         return (name, version.nonEmpty, fields.dropFirst().joined(separator: ":").nonEmpty)
     }
 
-    /// The text that `init(parsing:)` reads.
+    /// The data set mount as `NAME[@VERSION]:PATH`.
     package var text: String { "\(label):\(path)" }
 }
 

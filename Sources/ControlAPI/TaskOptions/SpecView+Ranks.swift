@@ -2,7 +2,7 @@ import Model
 
 /// The options that run one task on several nodes.
 extension SpecView {
-    /// The multi-node options; `nodes` is first, since `launcher` modifies its value.
+    /// The multi-node options; `nodes` must come first, since `launcher` amends what `nodes` sets.
     static let rankOptions: [TaskOption] = [
         TaskOption(
             "nodes", .init("nodes", value: "count"), view: \.nodes, spec: \.ranks, type: .ranks,

@@ -50,23 +50,24 @@ package struct SpecView: Hashable, Sendable {
     package var constraints: [String]?
     /// The task's inputs in `/work`, and which outputs are kept.
     package var files: FilesView?
-    /// The paths by which the submitter's machine knows the folder that was sent as `/work`.
+    /// The paths, on the submitter's machine, of the folder that was uploaded as `/work`.
     package var localPaths: [String]?
     /// The submitter's home folder.
     package var localHome: String?
-    /// Whether `/work` is also mounted at `localPaths[0]`, and `localHome` is the task's home.
+    /// Whether `/work` is also mounted at its path on the submitter's machine, and the task's home
+    /// is the submitter's home path.
     package var atHome: Bool?
     /// The paths, relative to `localHome`, that count among the task's inputs and outputs.
     package var homePaths: [String]?
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
-    /// If set, `~/.cache` is kept on the node for later tasks; a higher number starts it empty.
+    /// If set, `~/.cache` is kept on the node for later tasks; a higher number starts a new cache.
     package var cacheGeneration: UInt32?
     /// The `environment` entries that the client added itself.
     package var localVariables: [String]?
     /// The folder the task was submitted from.
     package var localFolder: String?
-    /// The options that selected files in `localFolder`.
+    /// The client's options that selected which files of the submitter's folder were uploaded.
     package var localOptions: [String]?
     /// The Git commit that `localFolder` had checked out.
     package var localCommit: String?
@@ -80,7 +81,7 @@ package struct SpecView: Hashable, Sendable {
     package var replaceInWords: Bool?
     /// The `NAME=VALUES` lists; an array runs each combination.
     package var grid: [String]?
-    /// The folder of `/work` that is stored, and put back for the next attempt.
+    /// The checkpoint folder inside `/work`, which is stored and restored for the next attempt.
     package var checkpoint: String?
     /// Additional checkpoint folders.
     package var moreCheckpoints: [String]?
@@ -102,7 +103,7 @@ package struct SpecView: Hashable, Sendable {
     package var launcher: Bool?
     /// How many GPUs the task gets.
     package var gpus: UInt32?
-    /// `NAME=COUNT` of other countable resources.
+    /// The requested named resources other than GPUs, each as `NAME=COUNT`.
     package var resources: [String]?
     /// Tasks with a higher priority start first.
     package var priority: Int32?
@@ -296,7 +297,7 @@ extension OptionType<[String], [String]> {
 }
 
 extension OptionType<TerminalView, TerminalSize> {
-    /// A terminal size: 24 by 80 from the flag, unless the client has a real terminal's size.
+    /// The terminal size option: the flag gives 24 by 80, unless the client knows the real size.
     fileprivate static let terminal = Self(
         schema: [##""$ref": "#/components/schemas/Terminal""##],
         parse: { _ in TerminalView(rows: 24, columns: 80) }, format: { _ in [[]] },

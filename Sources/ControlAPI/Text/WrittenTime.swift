@@ -39,7 +39,7 @@ struct WrittenTime {
         return [WallTime(milliseconds: midnight + timeOfDay - offset)]
     }
 
-    /// `Z`, `UTC`, `GMT`, `+09:00`, `+0900` or `+09`, in milliseconds.
+    /// Parses a UTC offset (`Z`, `UTC`, `GMT`, `+09:00`, `+0900` or `+09`) into milliseconds.
     private static func offset(_ text: Substring) -> Int64? {
         if ["Z", "UTC", "GMT"].contains(text.uppercased()) { return 0 }
         guard text.first == "+" || text.first == "-",
@@ -51,7 +51,7 @@ struct WrittenTime {
         return (hours * 60 + minutes) * (text.first == "-" ? -60_000 : 60_000)
     }
 
-    /// `10:00`, `10:00:00` or `10:00:00.5`, in milliseconds.
+    /// Parses `10:00`, `10:00:00` or `10:00:00.5` into milliseconds since midnight.
     static func timeOfDay(_ clock: Substring) -> Int64? {
         let halves = clock.split(maxSplits: 1, omittingEmptySubsequences: false) {
             $0 == "." || $0 == ","

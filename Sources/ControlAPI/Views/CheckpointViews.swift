@@ -18,9 +18,9 @@ package struct CheckpointView: Codable, Hashable, Sendable {
     /// The fencing token of the attempt that saved the checkpoint; in a retry, that attempt may
     /// belong to the original task.
     package var token: String?
-    /// Set if attempts do not resume from this checkpoint: `interrupted` or `unfetched`.
+    /// Why attempts do not resume from this checkpoint, if so: `interrupted` or `unfetched`.
     package var cause: String?
-    /// `cause`, human-readable.
+    /// Why attempts do not resume from this checkpoint, in human-readable form.
     package var message: String?
 
     enum CodingKeys: String, CodingKey {
@@ -57,7 +57,7 @@ package struct AttemptStartView: Codable, Hashable, Sendable {
     package var checkpoint: String?
     /// Why the attempt may have lost earlier progress: a `CheckpointStart.Caveat`.
     package var caveat: String?
-    /// `caveat`, human-readable.
+    /// A human-readable warning about the checkpoint that the attempt started from.
     package var message: String?
     /// Whether the attempt ended without a newer checkpoint.
     package var unchanged: Bool?

@@ -33,7 +33,7 @@ package struct OverviewView: Codable, Hashable, Sendable {
     package var queued: Int
     /// How many tasks and array members are claimed or running.
     package var running: Int
-    /// The nodes by name, with their measured use.
+    /// The nodes, sorted by name, with their measured resource usage.
     package var nodes: [NodeView]
 
     enum CodingKeys: String, CodingKey {

@@ -1,16 +1,16 @@
 /// One version of a data set.
 package struct DataView: Codable, Hashable, Sendable {
-    /// The set's name.
+    /// The data set's name.
     package var name: String
-    /// The start of the tree's digest.
+    /// The version's ID: a prefix of its tree's digest.
     package var version: String
     /// `current`, `replaced`, or `displaced` (replaced by a `put` unaware of this version).
     package var state: String
-    /// The files.
+    /// The file tree of this data set version.
     package var tree: TreeView
-    /// Who may replace or remove the set, besides admins.
+    /// The submitter who may replace or remove the data set, besides admins.
     package var owner: String
-    /// When the version was put, as RFC 3339.
+    /// When the data set version was uploaded, as RFC 3339.
     package var created: String
     /// Until when a version that is not current is kept, as RFC 3339.
     package var keptUntil: String?

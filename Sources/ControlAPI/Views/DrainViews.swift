@@ -1,8 +1,8 @@
 /// The body of `POST /v1/nodes/{id}/drain`; omitted fields keep an ongoing drain's values.
 package struct DrainRequest: KnownFields, Hashable {
-    /// After how many seconds the node moves its running tasks; without it, they may finish.
+    /// Seconds until running tasks are moved off the node; if absent, they run to completion.
     package var deadlineSeconds: Double?
-    /// Whether the deadline also stops tasks that cannot rerun or would lose checkpoints.
+    /// Whether the drain's deadline also stops tasks that cannot rerun or would lose checkpoints.
     package var force: Bool?
     /// Why the node is drained, for other operators.
     package var reason: String?
@@ -27,13 +27,13 @@ package struct DrainRequest: KnownFields, Hashable {
 package struct DrainView: Codable, Hashable, Sendable {
     /// `draining` or `drained`.
     package var state: NodeState
-    /// The operator's reason.
+    /// The operator's reason for the drain.
     package var reason: String?
     /// When the drain began.
     package var since: String?
-    /// When running tasks are moved.
+    /// When tasks that are still running are moved to other nodes.
     package var deadline: String?
-    /// Whether the deadline also stops tasks that cannot rerun or would lose checkpoints.
+    /// Whether the drain's deadline also stops tasks that cannot rerun or would lose checkpoints.
     package var force: Bool
 
     /// Makes a view.
@@ -51,13 +51,13 @@ package struct DrainView: Codable, Hashable, Sendable {
 
 /// A drain's progress, as the draining node reports it.
 package struct DrainStatusView: Codable, Hashable, Sendable {
-    /// A task that the deadline does not stop, because its checkpoint would be lost.
+    /// A task that a drain's deadline does not stop, because its checkpoint would be lost.
     package struct Unsaved: Codable, Hashable, Sendable {
         /// The task's ID.
         package var task: String
-        /// Why its checkpoint cannot be stored or copied, as a code.
+        /// Why the task's checkpoint cannot be stored or copied, as a machine-readable code.
         package var cause: String
-        /// `cause`, human-readable and with a remedy.
+        /// Why the task's checkpoint would be lost, in human-readable form and with a remedy.
         package var message: String
 
         /// Makes a view.
@@ -70,19 +70,20 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     package var node: String
     /// `active`, `draining` or `drained`.
     package var state: NodeState
-    /// The operator's reason.
+    /// The operator's reason for the drain.
     package var reason: String?
     /// When the drain began.
     package var since: String?
-    /// When running tasks are moved.
+    /// When tasks that are still running are moved to other nodes.
     package var deadline: String?
-    /// The time until `deadline`; 0 once past.
+    /// Seconds until the drain's deadline; 0 once it has passed.
     package var secondsLeft: Double?
     /// How many tasks run on the node.
     package var running = 0
-    /// Some of the tasks that the deadline will not stop: they cannot rerun, or are `unsaved`.
+    /// A sample of the tasks that the drain's deadline will not stop, because they cannot rerun or
+    /// would lose their checkpoints.
     package var unmovable: [String] = []
-    /// The unmovable tasks whose checkpoints would be lost, if any.
+    /// The tasks that the drain will not move because their checkpoints would be lost, if any.
     package var unsaved: [Unsaved]?
     /// Whether checkpoints of the tasks that block the drain have been failing for too long.
     package var stalled: Bool?

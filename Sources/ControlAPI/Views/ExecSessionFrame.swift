@@ -62,9 +62,9 @@ package struct ExecRequest: Codable, Hashable, Sendable {
 
 /// How large a terminal is, in characters.
 package struct TerminalView: Codable, Hashable, Sendable {
-    /// Lines.
+    /// The terminal's height, in lines.
     package var rows: UInt16
-    /// Characters in a line.
+    /// The terminal's width, in characters.
     package var columns: UInt16
 
     /// Makes a size.
@@ -109,9 +109,9 @@ package struct ExecSessionFrame: Codable, Hashable, Sendable {
     }
 }
 
-/// How much of a session's input was accepted.
+/// How much of an exec session's standard input was accepted.
 package struct InputView: Codable, Hashable, Sendable {
-    /// The offset accepted so far; later bytes must be resent.
+    /// How many bytes of standard input were accepted so far; later bytes must be resent.
     package var taken: UInt64
 
     /// Makes a view.

@@ -32,10 +32,10 @@ package struct OutputsView: Codable, Hashable, Sendable {
     package var error: String?
     /// Whether no reachable node has the files; only in single-task replies.
     package var lost: Bool?
-    /// Warnings about files overwritten within a chunk, or name clashes among inputs.
+    /// Warnings about output files that a chunk's array members overwrote, or clashing input names.
     package var notices: [String]?
-    /// A tree of empty marker files: `deleted` has one for each deleted input, and `unchanged` one
-    /// for each unmodified entry of `files`.
+    /// The output marks: a tree of empty files, under `deleted` for each deleted input and under
+    /// `unchanged` for each unmodified entry of `files`.
     package var marks: TreeView?
     /// Why the results differ from a local run's; one remark per cause.
     package var remarks: [RemarkView]?
@@ -102,7 +102,7 @@ package struct RemarkView: Codable, Hashable, Sendable {
 
 /// The body of `POST /v1/blobs/missing`, and its reply: the blobs the node lacks.
 package struct BlobList: Codable, Hashable, Sendable {
-    /// Each is `sha256:` and 64 hexadecimal digits.
+    /// The blobs' digests, each as `sha256:` and 64 hexadecimal digits.
     package var digests: [String]
     /// In a request: whether the upload is for `SpecView.software`, which older nodes refuse.
     package var software: Bool?
@@ -139,7 +139,7 @@ package struct TreeCopyProgress: Codable, Hashable, Sendable {
     /// Why the tree was not copied.
     package var error: String?
 
-    /// Makes a line.
+    /// Makes one progress frame.
     package init(bytes: UInt64, copies: Int? = nil, error: String? = nil) {
         self.bytes = bytes
         self.copies = copies

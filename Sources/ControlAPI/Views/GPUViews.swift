@@ -12,7 +12,7 @@ package struct GPUView: Codable, Hashable, Sendable {
     package var percent: UInt64?
     /// The task or array member using the GPU.
     package var task: String?
-    /// Compute processes that belong to no task.
+    /// A description of the GPU's compute processes that belong to no task.
     package var outside: String?
     /// Whether outside processes make the GPU unavailable to tasks.
     package var busy: Bool

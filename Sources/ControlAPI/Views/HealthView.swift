@@ -4,7 +4,7 @@ package struct HealthView: Codable, Hashable, Sendable {
     package var healthy: Bool
     /// Whether the lock can grant claims, and a node takes tasks.
     package var canStartWork: Bool
-    /// `canStartWork` as a sentence.
+    /// A sentence that says whether the cluster can start tasks.
     package var summary: String
     /// How many more nodes may fail, as a sentence.
     package var tolerance: String
@@ -27,7 +27,7 @@ package struct HealthView: Codable, Hashable, Sendable {
     /// What is wrong or worth knowing, failures first.
     package var findings: [HealthFindingView] = []
 
-    /// Makes a view without figures and findings.
+    /// Makes a health report with zero counts and no findings.
     package init(
         healthy: Bool, canStartWork: Bool, summary: String, tolerance: String, node: String
     ) {
@@ -53,9 +53,9 @@ package struct HealthFindingView: Codable, Hashable, Sendable {
     package var severity: String
     /// A stable machine-readable code.
     package var code: String
-    /// The description.
+    /// The finding, in human-readable form.
     package var message: String
-    /// What to do about it.
+    /// How to fix the problem.
     package var remedy: String?
     /// The affected nodes' names.
     package var nodes: [String]

@@ -6,7 +6,7 @@ package struct ImageView: Codable, Hashable, Sendable {
     package var digest: String
     /// The image's total size in bytes.
     package var size: UInt64
-    /// The node that named the image.
+    /// The node on which the image was given this name.
     package var node: String
     /// The submitter who named the image; `nil` from an older version.
     package var owner: String?
@@ -36,7 +36,7 @@ package struct ImageView: Codable, Hashable, Sendable {
 package struct PullRequest: Codable, Hashable, Sendable {
     /// `[HOST[:PORT]/]PATH[:TAG][@DIGEST]`.
     package var reference: String
-    /// The name to give the image; the reference by default.
+    /// The name to give the pulled image; defaults to its registry reference.
     package var name: String?
     /// User and password for the registry, separated by a colon.
     package var credentials: String?
@@ -61,7 +61,7 @@ package struct PullRequest: Codable, Hashable, Sendable {
 
 /// Whether the cluster has an image of some name, and where a pull would get it.
 package struct ImageLookup: Codable, Hashable, Sendable {
-    /// The digest that the name resolves to in the cluster, if any.
+    /// The image digest that the requested name resolves to in the cluster, if any.
     package var digest: String?
     /// The registry the node would pull from, `HOST[:PORT]`, for choosing credentials.
     package var registry: String
@@ -101,7 +101,7 @@ package struct PullFrame: Codable, Hashable, Sendable {
 
 /// The result of pruning images.
 package struct PruneReply: Codable, Hashable, Sendable {
-    /// The images, by digest.
+    /// The digests of the removed images.
     package var removed: [String]
     /// The bytes freed.
     package var bytes: UInt64

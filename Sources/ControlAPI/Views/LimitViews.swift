@@ -69,7 +69,7 @@ package struct LimitRequest: KnownFields, Hashable {
 
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["limits": LimitAmounts.self] }
 
     /// Makes an empty request for a submitter's limits, or for the defaults if `nil`.
@@ -109,9 +109,9 @@ package struct LimitRequest: KnownFields, Hashable {
 package struct SubmitterLimitsView: Codable, Hashable, Sendable {
     /// The submitter; absent for tasks that record none.
     package var submitter: String?
-    /// The effective limits, own or default; absent where unlimited.
+    /// The limits in effect, whether the submitter's own or the defaults; absent where unlimited.
     package var limits: LimitAmounts
-    /// The limit kinds that override the default.
+    /// The kinds of limit that are set for this submitter, overriding the defaults.
     package var own: [String]
     /// The submitter's current usage.
     package var used: LimitAmounts

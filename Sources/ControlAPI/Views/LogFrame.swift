@@ -1,6 +1,6 @@
 package import Foundation
 
-/// One line of a followed log.
+/// One JSON line of a streamed log reply.
 package struct LogFrame: Codable, Hashable, Sendable {
     /// `stdout` or `stderr`; `nil` in the last frame.
     package var stream: String?
@@ -8,7 +8,7 @@ package struct LogFrame: Codable, Hashable, Sendable {
     package var time: String?
     /// The output, in base 64.
     package var data: Data?
-    /// The `from` value that resumes after this frame.
+    /// The value of the `from` query parameter that resumes the log after this frame.
     package var cursor: String?
     /// The task's final state; only in the last frame.
     package var end: TaskView?

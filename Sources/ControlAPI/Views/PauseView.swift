@@ -4,9 +4,9 @@ package struct PauseView: Codable, Hashable, Sendable {
     package var node: String
     /// When the task was paused.
     package var since: String
-    /// When its attempt is given up; absent if no time is set.
+    /// When the paused attempt will be given up; absent if there is no deadline.
     package var until: String?
-    /// Whether the task restarts at `until`, rather than being lost.
+    /// Whether the task restarts, rather than being lost, when its paused attempt is given up.
     package var startsOver: Bool
 
     enum CodingKeys: String, CodingKey {

@@ -2,7 +2,7 @@
 package struct ResultsView: Codable, Hashable, Sendable {
     /// The most urgent state of any result: unfetched, removed, outdated, discarded, then fetched.
     package var state: ResultState
-    /// The totals over all results; each chunk's and each rank's count separately.
+    /// The totals over all results; each chunk and each rank counts as a separate result.
     package var total: Amount
     /// The results that are neither fetched nor removed.
     package var unfetched: Amount
@@ -53,7 +53,7 @@ package struct ResultsView: Codable, Hashable, Sendable {
         package var time: String
         /// The name of the node that had the last copy.
         package var node: String
-        /// `full_disk` or `files_max`.
+        /// Why the results were removed: `full_disk` or `files_max`.
         package var cause: String
 
         /// Makes a view.

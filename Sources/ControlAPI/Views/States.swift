@@ -29,7 +29,8 @@ extension OpenEnum {
 /// The state of a task, attempt, array member, rank or scheduled run.
 package enum RunState: OpenEnum {
     case queued, claimed, running, complete, failed, canceled, lost
-    /// `starting` is only for attempts, `skipped` for scheduled runs, and the others for ranks.
+    /// `starting` is only for attempts, `skipped` for scheduled runs, and `waiting`, `ready` and
+    /// `stopped` for ranks.
     case starting, skipped, waiting, ready, stopped
     case unknown(String)
 

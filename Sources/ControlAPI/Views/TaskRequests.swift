@@ -42,14 +42,14 @@ package struct CancelRequest: Codable, Hashable, Sendable {
 
 /// One line of the reply to `POST /v1/tasks/cancel`; the last one has `count` or `error`.
 package struct CancelFrame: Codable, Hashable, Sendable {
-    /// Some of the tasks that were canceled.
+    /// The IDs of one batch of canceled tasks.
     package var ids: [String]?
     /// How many tasks were canceled.
     package var count: Int?
     /// Why the request failed.
     package var error: String?
 
-    /// Makes a line.
+    /// Makes one frame of the reply.
     package init(ids: [String]? = nil, count: Int? = nil, error: String? = nil) {
         self.ids = ids
         self.count = count
@@ -60,7 +60,7 @@ package struct CancelFrame: Codable, Hashable, Sendable {
 extension RetryRequest: KnownFields {
     /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["id", "ack", "fresh", "from", "changes"] }
-    /// The nested objects.
+    /// The JSON keys that hold nested objects, with their types.
     package static var parts: [String: any KnownFields.Type] { ["changes": RetryChanges.self] }
 }
 

@@ -240,7 +240,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
         self.reason = reason
     }
 
-    /// Writes the fields that every attempt has, absent ones as null, and others where they apply.
+    /// Encodes the attempt; absent common fields become `null`, and other absent ones are omitted.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: CodingKeys.self)
         try fields.encode(attempt, forKey: .attempt)
@@ -283,7 +283,7 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var memory: UInt64
     /// GPUs and other countable resources, by name; absent from an older node.
     package var resources: [String: ResourceView]?
-    /// The largest reserved share of any resource.
+    /// The fraction of the node's capacity that tasks reserve, for its most reserved resource.
     package var load: Double
     /// What the node's tasks reserve; absent from an older node.
     package var reserved: AmountView?
@@ -339,7 +339,7 @@ package struct NodeView: Codable, Hashable, Sendable {
 package struct WhyView: Codable, Hashable, Sendable {
     /// The node's name.
     package var node: String
-    /// The reason.
+    /// Why this node has not claimed the task.
     package var reason: String
     /// What is ahead of the task in the cluster's queue; absent when nothing is.
     package var ahead: String?
@@ -357,11 +357,11 @@ package struct WhyView: Codable, Hashable, Sendable {
 
 /// An error as the API shows it.
 package struct ErrorBody: Codable, Hashable, Sendable {
-    /// Code and message.
+    /// An error's code and message.
     package struct Content: Codable, Hashable, Sendable {
         /// A stable machine-readable code.
         package var code: String
-        /// A more specific code, or else `code`; absent before 0.3.0.
+        /// A more specific error code, or a copy of `code` if there is none; absent before 0.3.0.
         package var subcode: String?
         /// What is wrong and what to do, for people.
         package var message: String
@@ -374,7 +374,7 @@ package struct ErrorBody: Codable, Hashable, Sendable {
     /// The subcode for a port on which no program of the task listens.
     package static let notListening = "not_listening"
 
-    /// Code and message.
+    /// The error's code and message.
     package var error: Content
 
     /// Makes an error.

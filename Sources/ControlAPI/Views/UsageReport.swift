@@ -29,21 +29,21 @@ package struct SubmitterUsage: Codable, Hashable, Sendable {
     package var submitter: String?
     /// How many tasks and members of arrays are in each state.
     package var tasks: [String: Int] = [:]
-    /// Reserved cores times run time; a task without a CPU limit counts its CPU time if greater.
+    /// Reserved cores × hours run; a task with no CPU limit counts its CPU time if that is greater.
     package var coreHours = 0.0
-    /// Reserved cores times run time.
+    /// Reserved cores × hours run.
     package var reservedCoreHours = 0.0
     /// The measured CPU time of attempts that have ended.
     package var cpuHours = 0.0
-    /// Reserved memory times run time; a task without a memory limit counts its peak if greater.
+    /// Reserved GiB × hours run; a task with no memory limit counts its peak use if greater.
     package var memoryGiBHours = 0.0
-    /// Reserved memory times run time.
+    /// Reserved memory in GiB × hours run.
     package var reservedMemoryGiBHours = 0.0
-    /// GPUs times run time.
+    /// The number of GPUs × hours run.
     package var gpuHours = 0.0
-    /// Count times run time, for each countable resource but GPUs.
+    /// Reserved units × hours run, for each named resource except GPUs.
     package var resourceHours: [String: Double] = [:]
-    /// How many attempts have no recorded end time, and are charged up to the latest possible.
+    /// How many attempts have no recorded end time, so are charged up to their latest possible end.
     package var estimatedAttempts = 0
     /// How many attempts are no longer kept, and so are not counted.
     package var missingAttempts = 0

@@ -2,7 +2,7 @@
 package struct WaitView: Codable, Hashable, Sendable {
     /// A stable code, such as `no_quorum`; later versions may add more.
     package var kind: String
-    /// The cause, for people.
+    /// Why the task waits, in human-readable form.
     package var reason: String
     /// What a person can do; `nil` if the wait ends by itself.
     package var remedy: String?

@@ -8,7 +8,7 @@ extension Request {
     var formParameters: Parameters { URI(uri.string.replacing("+", with: "%20")).queryParameters }
 }
 
-/// Reads query parameters; each is `nil` when it is absent, and an error names it.
+/// Reads query parameters; an absent one gives `nil`, and an invalid one throws with its name.
 extension Parameters {
     func number(_ name: String, in range: ClosedRange<Int>) throws(InvalidInput) -> Int? {
         guard let text: String = get(name) else { return nil }

@@ -20,7 +20,8 @@ extension ByteBuffer {
         writeString(ending)
     }
 
-    /// Takes the buffered bytes, or a lone newline, whose write detects a disconnected client.
+    /// Removes and returns the buffered bytes; if there are none, returns a newline, so that the
+    /// write still detects a disconnected client.
     mutating func takeLines() -> ByteBuffer {
         defer { self = ByteBuffer() }
         return readableBytes > 0 ? self : ByteBuffer(string: "\n")

@@ -48,7 +48,7 @@ extension TaskView {
         headTask = task.spec.submittingTask?.description
         schedule = task.spec.owningSchedule?.description
         if !task.ranks.isEmpty { ranks = task.ranks.map(RankView.init) }
-        // A lost claim with the previous attempt's number was abandoned before it ran.
+        // A lost claim that did not raise the attempt number was abandoned before it ran.
         for (index, claim) in task.attempts.enumerated()
         where claim.phase == .lost && claim.started == nil {
             let before = index == 0 ? 0 : task.attempts[index - 1].number
@@ -67,7 +67,7 @@ extension TaskView {
         }
     }
 
-    /// The full view, with spec and dependencies.
+    /// A task's detailed view, including its spec and dependencies.
     init(whole task: TaskStatus) {
         self.init(task)
         spec = SpecView(withoutSecrets: task.spec)

@@ -1,7 +1,7 @@
 import ControlAPI
 import Hummingbird
 
-/// Tokens for the API itself.
+/// Serves the routes that create, list and revoke API tokens.
 struct APITokenController: Sendable {
     /// The node's TLS address and certificate fingerprint.
     typealias Endpoint = (address: String, fingerprint: String)

@@ -2,7 +2,8 @@ import ControlAPI
 
 /// The resource that a route's `{id}` names, and its owner.
 struct Owned: Sendable {
-    /// The full ID, for the handler: a short one could match another resource later.
+    /// The resolved full ID, passed to the route's handler, since an abbreviation could later match
+    /// another resource.
     let id: String
     /// The name in errors, such as `task 0193…`.
     let description: String
@@ -24,7 +25,8 @@ struct AccessRule: Sendable {
 
     enum TaskRule {
         case open
-        /// A task may call the route only on a task with no more access to host files than its own.
+        /// A head job may use the route only on tasks that have no more access to host files than
+        /// it has.
         case entering
         case closed
     }
@@ -40,7 +42,7 @@ struct AccessRule: Sendable {
     /// The handler hides the details of others' tasks from users.
     static let everyRole = AccessRule(roles: APIRole.allCases)
     static let read = AccessRule(roles: [.read, .submit, .admin])
-    /// The rule for changes that name no task; the handler checks a user's access to their targets.
+    /// The rule for writes with no task ID in the path; the handler checks access to the target.
     static let create = AccessRule(roles: [.user, .submit, .admin])
     static let admin = AccessRule(roles: [.admin])
     static let nodeAdmin = AccessRule(roles: [.admin], admitsNodeAdmins: true)
@@ -53,7 +55,9 @@ struct AccessRule: Sendable {
     static let enterOwnTask = AccessRule(
         roles: changeOwnTask.roles, ownerLookup: changeOwnTask.ownerLookup, forTasks: .entering)
     static let changeOwnSchedule = submit { try await $0.schedules.owned($1.id) }.notForTasks
-    /// The rule for exec sessions; the task's node checks that the session is that task's.
+    /// The rule for exec sessions: the roles `submit` and `admin`, or the task's owner.
+    ///
+    /// The task's node verifies that the session belongs to the task.
     static let ownSession = submit { try await $0.exec.owned($1.id) }
 
     /// Allows the roles `submit` and `admin`, and the owner that `lookup` finds.

@@ -23,7 +23,8 @@ enum BrowserGuard {
         }
     }
 
-    /// Whether to allow a request; only the node's own page may use a listener without tokens.
+    /// Whether to allow a request; on a listener without tokens, the only web page allowed is the
+    /// node's own dashboard.
     ///
     /// Any page can send requests to loopback, and so to a socket that SSH forwards there. Browsers
     /// send `Origin` with every request that could change something. `Host` reveals DNS rebinding.

@@ -8,7 +8,7 @@ struct ConnectionShares: Sendable {
 
     /// How many connections one source may have at a time.
     static let ofOneMax = 256
-    /// How many connections one source may begin in a second; each costs a handshake.
+    /// How many connections one source address may open per second; each costs a handshake.
     static let ofOnePerSecondMax = 100
 
     init(at now: Instant) {

@@ -88,7 +88,7 @@ struct SubmissionRules: Sendable {
         return spec
     }
 
-    /// Applies the rules for the role user.
+    /// Applies the restrictions on submissions by callers with the role `user`.
     private func restrict(_ spec: inout TaskSpec, for caller: Caller) async throws {
         if let capability = Capabilities.forbidden(spec.options, allowed: []).first {
             throw AccessDenied.forbidden(

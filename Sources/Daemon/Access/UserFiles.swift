@@ -11,13 +11,14 @@ final class UserFiles: Sendable {
     /// A tree's root blob alone is no proof of having the tree.
     enum Kind { case blob, tree }
 
-    /// Keyed 64-bit hashes of user, kind and digest; `older` is dropped when `newer` is full.
+    /// The remembered (user, kind, digest) entries, as keyed 64-bit hashes in two sets; `older` is
+    /// dropped when `newer` is full.
     private struct Generations {
         var newer: Set<Int> = []
         var older: Set<Int> = []
     }
 
-    /// The minimum number of entries kept; the largest data set has up to about 34 million blobs.
+    /// The minimum number of digests remembered; a data set has up to about 34 million blobs.
     static let rememberedCount = 36_000_000
 
     private let generations = Mutex(Generations())

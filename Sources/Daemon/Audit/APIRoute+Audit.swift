@@ -3,7 +3,9 @@ import HTTPTypes
 
 /// A route's audit properties, derived from its method and path so that new routes are covered.
 extension APIRoute {
-    /// Routes too frequent to audit: the steps of transfers and exec sessions, each logged once.
+    /// The routes that are too frequent to audit: single steps of file transfers and exec sessions.
+    ///
+    /// The operation as a whole is logged once.
     static let unauditedPaths: Set<String> = [
         APIPaths.missingBlobs, APIPaths.readBlobs, APIPaths.blobs, APIPaths.blobs + "/{id}",
         APIPaths.trees, APIPaths.data("{id}") + "/check",

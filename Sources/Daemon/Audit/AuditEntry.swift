@@ -79,7 +79,7 @@ final class AuditEntry: Sendable {
         }
     }
 
-    /// Marks the request as only started; a later `recording` logs its end.
+    /// Marks the request as continuing after its handler returns; a later `recording` logs its end.
     func continues() { facts.withLock { $0.continues = true } }
 
     private var taskFragment: String? {

@@ -10,7 +10,7 @@ struct BlobPicker {
     private struct Neighbour {
         var isWhole = false
         var keys: Set<UInt64> = []
-        /// Blobs requested from this neighbour but not yet received.
+        /// Blobs requested from this peer but not yet received.
         var owed: [BlobDigest] = []
         var since: Instant
     }
@@ -23,12 +23,13 @@ struct BlobPicker {
     private var handedOut: Set<UInt64> = []
     /// How long the tree's source node takes to send one blob.
     private var holderPace: Duration = .milliseconds(100)
-    /// When a peer that also fetches the tree last sent a blob, or else when the first was added.
+    /// When another node fetching the tree last sent a blob; initially, when the first one was
+    /// found.
     private var lastShared: Instant?
 
     /// How many fetching peers may send to this node at once; more would delay each blob.
     private static let sendersMax = 3
-    /// The minimum timeout for a blob from a fetching peer; then the source node is asked too.
+    /// The minimum wait for a blob from another fetching peer before the source node is also asked.
     private static let patienceMin: Duration = .seconds(3)
 
     var isDone: Bool { missing.isEmpty }
@@ -75,7 +76,7 @@ struct BlobPicker {
         lastShared = lastShared ?? now
     }
 
-    /// The next blobs to request from a neighbour, given which blobs it reports having.
+    /// The next blobs to request from a peer that also fetches the tree, given the blobs it has.
     mutating func pick(for node: NodeID, _ news: TreeNews, atMost count: Int, at now: Instant)
         -> [BlobDigest]
     {
@@ -92,7 +93,7 @@ struct BlobPicker {
         return neighbour.owed
     }
 
-    /// Removes a failed neighbour and requeues the blobs requested from it.
+    /// Removes a peer whose transfer failed, and requeues the blobs requested from it.
     mutating func drop(_ node: NodeID) {
         release(node)
         neighbours[node] = nil

@@ -25,7 +25,7 @@ final class BlobService: Sendable {
     /// Replies held back until the core has the store's inventory; `nil` afterwards.
     private let earlyAnswers = Mutex<[NodeEvent]?>([])
 
-    /// How often leftovers are swept.
+    /// How often the blob store is swept for leftover files.
     private static let sweepInterval: Duration = .seconds(60)
     /// The delay before retrying after the store could not be listed.
     private static let retryInterval: Duration = .seconds(10)

@@ -22,10 +22,10 @@ final class SwarmFetch: Sendable {
     /// One `Task` per peer that also fetches the tree; unstructured, so that the fetch never waits
     /// to connect to a dead machine.
     private let neighbours = Mutex<[NodeID: Task<Void, Never>]>([:])
-    /// The read position in the source node's `TreeNews`; `nil` if it is too old to send any.
+    /// The cursor in the source node's list of sent blobs; `nil` if that node is too old for one.
     private let cursor = Mutex<UInt32?>(0)
 
-    /// The target duration of a batch: far above a round trip, far below a whole fetch.
+    /// The target time to fetch a batch of blobs: far above a round trip, far below a whole fetch.
     private static let turnTime: Duration = .milliseconds(500)
     /// The range of the exponential backoff for polling a source that has nothing to send.
     private static let pauses = Duration.milliseconds(10)...Duration.milliseconds(160)
@@ -48,7 +48,7 @@ final class SwarmFetch: Sendable {
         }
     }
 
-    /// Cancels the transfers from neighbours.
+    /// Cancels the transfers from peers that are also fetching the tree.
     func end() {
         for task in neighbours.withLock({ Array($0.values) }) { task.cancel() }
     }

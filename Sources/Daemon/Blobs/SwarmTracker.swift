@@ -10,7 +10,7 @@ final class SwarmTracker: Sendable {
         /// The nodes that fetch the tree, in the order of their first requests.
         var fetchers: [NodeID] = []
         var keys: ArraySlice<UInt64> = []
-        /// The `TreeNews` cursor after the newest blob in `keys`.
+        /// The cursor that a peer has once it has been told of all blobs in `keys`.
         var end: UInt32 = 1
         var lastUse = ContinuousClock.now
     }
@@ -19,7 +19,9 @@ final class SwarmTracker: Sendable {
 
     private static let treesMax = 64
     private static let fetchersMax = 1_024
-    /// A node trades blobs with those at these distances in `fetchers`; far ones speed the spread.
+    /// A node exchanges blobs with the nodes at these offsets from it in a tree's list of fetchers.
+    ///
+    /// The large offsets spread blobs faster.
     private static let distances = [1, 2, 3, 8, 32, 128]
 
     func knows(_ tree: BlobDigest) -> Bool { swarms.withLock { $0[tree] != nil } }
@@ -27,7 +29,8 @@ final class SwarmTracker: Sendable {
     /// Starts tracking a tree that this node begins to fetch.
     func join(_ tree: BlobDigest) { use(tree) { _ in } }
 
-    /// Records that a blob has arrived, or that a blob of a complete tree is being sent.
+    /// Records, for other fetchers of a tree, a blob that this node received or, as its source,
+    /// sent.
     func note(_ blob: BlobDigest, of tree: BlobDigest) {
         swarms.withLock { swarms in
             guard var swarm = swarms.removeValue(forKey: tree) else { return }
@@ -50,7 +53,7 @@ final class SwarmTracker: Sendable {
             let own = fetchers.firstIndex(of: peer) ?? 0
             let places = Self.distances.flatMap { [own - $0, own + $0] }.filter(
                 fetchers.indices.contains)
-            // A new fetcher needs only the last blobs sent, which may still be in transit.
+            // Tell a new fetcher only of the last blobs sent, which may still be in transit.
             let count = isWhole && cursor == 0 ? fetchers.count - 1 : Int(swarm.end &- cursor)
             return TreeNews(
                 isWhole: isWhole, neighbours: places.map { fetchers[$0] },

@@ -14,7 +14,7 @@ struct TreeDownload {
     private let writer: TreeWriter
     private let tracker: SwarmTracker
 
-    /// How many pages are searched for missing data at a time.
+    /// How many manifest pages are checked for missing data blobs at a time.
     private static let pagesAtOnceMax = 32
     /// How many missing blobs are gathered before they are fetched.
     private static let batchCount = 4_096

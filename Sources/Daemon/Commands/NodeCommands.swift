@@ -70,7 +70,7 @@ struct RecoverLockCommand: AsyncParsableCommand {
         for line in Self.lines(about: try await directory.api.recoverLock()) { print(line) }
     }
 
-    /// The report for the operator: the outcome, the remaining wait, and the next steps.
+    /// The report after forcing a new quorum: the outcome, the remaining wait, and the next steps.
     static func lines(about recovery: RecoveryView?) -> [String] {
         let generation = recovery.map { " (generation \($0.generation))" } ?? ""
         let wait = recovery?.secondsLeft.map { "for \($0) s, " } ?? ""

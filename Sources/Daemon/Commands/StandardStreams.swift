@@ -4,7 +4,7 @@ import Glibc
 import NodeIO
 import Synchronization
 
-/// Writes lines to standard output at once: scripts wait for them.
+/// Writes lines to standard output unbuffered, because scripts wait for them.
 enum StandardOutput {
     static func line(_ text: String) { Stream.write(text + "\n", to: .output) }
 

@@ -58,7 +58,7 @@ struct JoinCommand: AsyncParsableCommand {
 /// The parsed command line of `daemon start` or `daemon join`.
 struct StartArguments: Equatable {
     var given: OptionTexts
-    /// The members to contact; `nil` for `start`.
+    /// The addresses of the nodes to contact for `daemon join`; `nil` for `daemon start`.
     var seeds: [String]?
 
     /// Merges in the environment and the configuration files, and runs the node until it stops.

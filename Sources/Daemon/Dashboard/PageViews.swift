@@ -106,7 +106,7 @@ extension MemberMapView {
 
 /// The reply to `GET /v1/tasks/{id}/history` and `GET /v1/nodes/{id}/history`.
 struct UseHistoryView: Encodable {
-    /// What one node has measured.
+    /// One node's samples of resource usage over time.
     struct Series: Encodable {
         let node: String
         let attempt: Int?

@@ -5,7 +5,7 @@ import Synchronization
 
 /// The queue's length over the last day, in memory; older samples are coarser.
 final class QueueHistory: Sendable {
-    /// The longest time that is kept, in seconds.
+    /// How far back the history reaches, in seconds.
     static let rangeSecondsMax = 86_400
 
     /// Tiers for the last 16 minutes, 4 hours and 24 hours; the driver samples every 2 s.

@@ -12,7 +12,9 @@ final class SharedResults<Key: Hashable & Sendable, Value: Sendable>: Sendable {
     /// A result is cached for four times as long as it took to compute, up to this limit.
     private static var lifetimeMax: Duration { .seconds(10) }
 
-    /// Caches results for at least `lifetimeMin` after their request; the default suits 1 s polls.
+    /// Creates a cache that keeps results for at least `lifetimeMin` from when they were requested.
+    ///
+    /// The default suits clients that poll once a second.
     init(lifetimeMin: Duration = .milliseconds(900)) {
         self.lifetimeMin = lifetimeMin
     }

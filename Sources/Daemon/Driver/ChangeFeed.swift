@@ -16,7 +16,7 @@ final class ChangeFeed: @unchecked Sendable {
     private var followers: [UInt64: AsyncStream<Void>.Continuation] = [:]
     /// How many more keep-alive intervals the buffer keeps changes while no stream is open.
     private var lingerCount = 0
-    /// The arrays that sent an event in the last `arrayInterval`, each with any deferred event.
+    /// The arrays whose events are being rate-limited, each with its deferred event, if any.
     private var paced: [TaskID: (() -> Void)?] = [:]
     private var lastNumber: UInt64 = 0
 
@@ -41,7 +41,7 @@ final class ChangeFeed: @unchecked Sendable {
     /// Whether there is a watcher, or an event stream that is open or may resume.
     var hasListeners: Bool { !watchers.isEmpty || lingerCount > 0 }
 
-    /// Completes when one of some tasks changes, or the time is up.
+    /// Completes when any of the given tasks changes, or `limit` has elapsed.
     func watch(_ ids: [TaskID], atMost limit: Duration) -> EventLoopFuture<Void> {
         lastNumber += 1
         let number = lastNumber

@@ -5,7 +5,7 @@ struct FreePorts {
     /// The ports to choose from: below Linux's ephemeral range, which outgoing connections use.
     static let range: Range<UInt16> = 20_000..<29_000
 
-    /// The last port assigned; round-robin keeps a port not yet bound from being assigned twice.
+    /// The last port assigned; ports rotate, so that none is reassigned before its task binds it.
     private var last = UInt16.random(in: FreePorts.range)
 
     /// The next port that nobody has bound; `nil` if there is none.

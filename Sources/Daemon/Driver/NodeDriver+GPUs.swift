@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 
 extension NodeDriver {
-    /// The most polls for GPU readings per 100 peers, which take a second to query.
+    /// How many times to poll for GPU readings, per 100 nodes; querying 100 nodes takes a second.
     private static let gpuLooksMax = 20
     private static let gpuLookInterval: Duration = .milliseconds(50)
 
@@ -34,7 +34,7 @@ extension Node {
         }
     }
 
-    /// The ID shown to users: for a chunk, its first array member's; for a rank, its task's.
+    /// The ID that users see: a chunk appears as its first array member, and a rank as its task.
     func shownID(of task: TaskID) -> String {
         let spec = spec(of: task)
         guard let chunk = spec?.chunk, let index = chunk.indices.first else {

@@ -31,7 +31,7 @@ extension NodeDriver {
         }
     }
 
-    /// Waits for a chunk to meet a condition, watching both its row and its array's.
+    /// Waits for a chunk to meet a condition, watching for changes to the chunk and to its array.
     func chunk(
         _ id: ChunkID, waitAtMost limit: Duration,
         until condition: @escaping @Sendable (TaskStatus) -> Bool

@@ -37,11 +37,11 @@ final class NodeDriver: @unchecked Sendable {
     private var outsideLoad = 0.0
     private var ports = FreePorts()
     private let changes: ChangeFeed
-    /// The task whose rank just changed; the task's own change event, a duplicate, is dropped.
+    /// The multi-node task whose rank just changed, so that its duplicate change event is dropped.
     private var rankOwner: TaskID?
     private var journal: NodeJournal
     private let backgroundLog = BackgroundLog()
-    /// Runs `blobs` until the node stops.
+    /// The Swift task that runs the blob service until the node stops.
     private var blobTask: Task<Void, Never>?
     /// The member list, cached while the current event's effects are performed.
     private var knownMembers: [NodeStatus]?
@@ -205,7 +205,7 @@ final class NodeDriver: @unchecked Sendable {
             replies[id] = promise
             if case .leave = request { endDaemon(after: promise.futureResult) }
             handle(.request(id, request))
-            // The core may need the time to answer a schedule request, so send it now.
+            // Send the wall-clock time now: the core may need it to answer a schedule request.
             if case .schedule = request { handle(.wallClock(NodeDriver.wallTime)) }
             return promise.futureResult
         }.get()
@@ -391,8 +391,8 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Watching
 
-    /// Calls `look` again whenever a task that it awaits changes, until it awaits none or `limit`
-    /// has passed.
+    /// Calls `look`, and again whenever a task in its `awaited` result changes, until `awaited` is
+    /// empty or `limit` has passed.
     ///
     /// - Throws: `CancellationError` if the node has not started or has stopped.
     func watch<Value: Sendable>(

@@ -32,7 +32,7 @@ struct EventBuffer {
     /// The kept events; the oldest is at `start`.
     private var ring: [Content] = []
     private var start = 0
-    /// An ID is `NODE-RUN-NUMBER`, where `RUN` differs between runs of a daemon.
+    /// The `NODE` prefix of event IDs, which are `NODE-RUN-NUMBER`; `RUN` changes at each restart.
     private let nodePrefix: String
     private let runPrefix: String
 
@@ -49,7 +49,7 @@ struct EventBuffer {
         start = (start + 1) % Self.countMax
     }
 
-    /// Counts a change that is not kept; no reader can resume across it.
+    /// Advances the event number without storing an event, so resuming readers see a gap.
     mutating func skip() {
         newest += 1
         if !ring.isEmpty { removeAll() }
@@ -61,7 +61,7 @@ struct EventBuffer {
     /// The ID of the event with this number.
     func id(_ number: UInt64) -> String { "\(runPrefix)\(number)" }
 
-    /// The position after an event ID, with a gap if the ID is not from this buffer.
+    /// The read position after an event ID, plus a gap notice if the ID is not from this buffer.
     func position(after id: String) -> (position: UInt64, gap: EventGap?) {
         guard id.utf8.starts(with: runPrefix.utf8) else {
             if id.utf8.starts(with: nodePrefix.utf8) { return (newest, .restart) }

@@ -17,7 +17,7 @@ final class EventReader: @unchecked Sendable {
     /// The stream's first event: a gap, or a keep-alive that gives the reader an ID to resume after.
     let opening: EventBuffer.Event
 
-    /// Opens a stream after an event, or at the present; call it on the loop.
+    /// Opens a stream after event `id`, or from now on; call it on the driver's event loop.
     ///
     /// - Throws: `Refusal` when too many streams are open.
     init(_ feed: ChangeFeed, on loop: any EventLoop, after id: String?) throws {
@@ -42,10 +42,10 @@ final class EventReader: @unchecked Sendable {
         }
     }
 
-    /// Whether no event is unread; call it on the loop.
+    /// Whether all events have been read; call it on the driver's event loop.
     var isAtPresent: Bool { position == feed.buffer.newest }
 
-    /// Passes over all unread events, and returns the newest ID; call it on the loop.
+    /// Skips all unread events, and returns the newest ID; call it on the driver's event loop.
     func skipToPresent() -> String {
         position = feed.buffer.newest
         return feed.buffer.id(position)

@@ -18,7 +18,7 @@ final class ForwardService: Sendable {
         let end: SpliceEnd
     }
 
-    /// How many forwarded connections a node has at a time, relayed ones included.
+    /// The most connections that a node forwards at a time, including those it only relays.
     static let countMax = 1_024
     /// The maximum number of forwarded connections to one task.
     static let countOfOneTaskMax = 256

@@ -8,7 +8,8 @@ struct DataEraser {
     /// Paths to keep, such as volumes, which an operator may have put inside the directory.
     let spared: [String]
 
-    /// Erases from within a rootless node's user namespace, since subordinate UIDs own image files.
+    /// Erases the data from inside a rootless node's user namespace, since subordinate UIDs own the
+    /// image files.
     func eraseAsOwner() throws {
         try? RootlessUser.enter(for: directory, arguments: Array(CommandLine.arguments.dropFirst()))
         try erase()

@@ -12,15 +12,15 @@ struct HostCommand: AsyncParsableCommand {
     enum Role: String, ExpressibleByArgument {
         /// Answers the requests on standard input, up to an empty line.
         case agent
-        /// Execs the node's daemon; the node's service runs this role.
+        /// Replaces this process with the node's daemon; run by the service manager.
         case serve
-        /// Deletes data; a process of its own, since it may have to enter a user namespace.
+        /// Deletes the node's data, in a separate process that may enter a user namespace.
         case erase
     }
 
     @Argument(help: .private) var role: Role
-    /// The role's arguments: for `agent`, the user, the address and an optional `no-doctor`; for
-    /// `erase`, the directory and the paths to keep.
+    /// The operands of `daemon host`: for `agent`, the user, the address and an optional
+    /// `no-doctor`; for `erase`, the directory and the paths to keep.
     @Argument(help: .private) var words: [String] = []
 
     func run() async throws {
@@ -54,7 +54,7 @@ struct HostCommand: AsyncParsableCommand {
 
 /// The user and address with which ssh logged in to this host.
 struct HostLogin {
-    /// The user before any sudo.
+    /// The user who logged in by ssh, before any sudo.
     let user: String
     /// This host's address.
     let address: String

@@ -42,7 +42,7 @@ struct HostFitness {
         report.enforced = ["cpu", "memory", "pids", "swap", "disk"].filter { limit in
             findings.contains { $0.subject == "\(limit) limits" && $0.level == .ok }
         }
-        // Skip the logout warning: `up` handles lingering and reports on it itself.
+        // Skip the logout warning: `client cluster up` handles and reports systemd lingering.
         var settled = ["logging out"]
         if geteuid() != 0, report.node?.limits == true {
             report.enforced = ["cpu", "memory", "pids", "swap"]

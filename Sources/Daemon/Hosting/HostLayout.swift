@@ -9,7 +9,7 @@ struct HostLayout {
     let host = HostIdentity()
     let user = UserNode(ProcessInfo.processInfo.environment)
 
-    /// The install folder (`builds`, `current`, `hosts`); shared if the home folder is.
+    /// The folder that holds `builds`, `current` and `hosts`; hosts with a shared home share it.
     var programs: String { isRoot ? "/opt/magpie" : user.programs }
     /// The folder for this host's own files.
     var own: String { "\(programs)/hosts/\(isRoot ? "local" : host.name)" }

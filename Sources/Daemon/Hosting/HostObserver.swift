@@ -3,7 +3,7 @@ import Glibc
 import NodeIO
 import Secrets
 
-/// Describes root's node to a user who has no sudo, through the socket for users.
+/// Reports on a node run by root to a user without sudo, by querying the node's user socket.
 struct HostObserver {
     let user: String
 

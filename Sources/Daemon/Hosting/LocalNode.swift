@@ -8,7 +8,7 @@ import Runner
 /// Inspects a node through its data directory and daemon.
 struct LocalNode {
     let directory: String
-    /// The user socket, if this user cannot enter the data directory.
+    /// The path of the socket for ordinary users; set if this user cannot enter the data directory.
     var socket: String?
 
     /// A daemon that takes longer to answer counts as hung.
@@ -52,7 +52,7 @@ struct LocalNode {
             ?? report.node.map { BuildStamp(version: $0.version) }
     }
 
-    /// Adds members and health, as the daemon reports them.
+    /// Adds the cluster's nodes and health to the report, as the local daemon sees them.
     func describeCluster(in report: inout HostReport) async {
         report.members = await read(APIPaths.nodes).flatMap(HostLine.decode) ?? []
         report.health = await read(APIPaths.clusterHealth).flatMap(HostLine.decode)
@@ -70,7 +70,7 @@ struct LocalNode {
         try await describe(in: &report)
         for old in report.members
         where old.state.isMember && old.id != report.nodeID && old.name == report.node?.name {
-            // Do not evict a node with tasks: they may still run although its data is lost.
+            // Evict this host's former node only if it had no tasks: they may outlive its data.
             if old.address == report.node?.address, old.running == 0,
                 (try? await api.evict(old.id)) != nil
             {

@@ -4,7 +4,7 @@ import NodeIO
 import Runner
 import Secrets
 
-/// Restarts a host's node with this build and new options, rolling those back on failure.
+/// Restarts a host's node with this build and new options; restores the old options on failure.
 struct NodeChange {
     private let layout: HostLayout
     private let choices: NodeChoices

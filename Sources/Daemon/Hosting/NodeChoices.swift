@@ -65,7 +65,8 @@ struct NodeChoices {
         } + far
     }
 
-    /// The new address if DHCP replaced one that `client cluster up` chose (marked by port 0).
+    /// The host's new address, if DHCP replaced the advertised one; applies only to addresses that
+    /// `client cluster up` chose, which have port 0.
     private static func successor(of advertised: String) -> String? {
         guard advertised.hasSuffix(":0"),
             let old = try? DaemonSettings.address(advertised, option: "").ip,

@@ -14,7 +14,7 @@ struct NodeLaunch {
     private var entryFile: String { "\(layout.own)/entry" }
     private var tokenFile: String { "\(layout.own)/token" }
 
-    /// Records whether the next start, and only that one, bootstraps or joins.
+    /// Records whether the daemon bootstraps or joins a cluster; applies to its next start only.
     func prepare(_ entry: HostEntry) throws {
         try HostLayout.write(HostLine.encode(entry), to: entryFile)
     }

@@ -29,7 +29,7 @@ extension HostLayout {
     /// Whether the user's systemd runs from boot to shutdown.
     private var lingers: Bool { Files.exists("/var/lib/systemd/linger/\(NSUserName())") }
 
-    /// The best service that the host offers now.
+    /// The service manager to use: systemd if available to this user, otherwise a detached process.
     var service: any NodeService {
         hasSystemd
             && (isRoot

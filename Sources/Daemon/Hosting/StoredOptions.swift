@@ -7,7 +7,7 @@ import Secrets
 struct StoredOptions {
     let path: String
 
-    /// A backup of the file, kept during a change until the node is healthy.
+    /// The path of the options file's backup, kept during a change until the node is healthy.
     private var former: String { "\(path).former" }
 
     private static let otherVariables = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "TZDIR"]
@@ -87,7 +87,7 @@ struct StoredOptions {
 
     func commitChange() { unlink(former) }
 
-    /// Restores the backup; returns whether there was one.
+    /// Restores the options file from its backup; returns whether there was a backup.
     @discardableResult
     func rollBack() -> Bool { rename(former, Files.realPath(path)) == 0 }
 

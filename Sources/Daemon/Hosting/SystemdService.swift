@@ -25,7 +25,8 @@ struct SystemdService: NodeService {
     private var path: String { "\(folder)/\(name)" }
     private var systemctl: [String] { layout.isRoot ? ["systemctl"] : ["systemctl", "--user"] }
 
-    /// Adapts the packaged unit; with `host`, as a user unit that runs only on that host.
+    /// Adapts the packaged systemd unit to run `words`; given `host`, it becomes a user unit that
+    /// starts only on that host.
     static func unit(from packaged: String, running words: [String], host: String?) -> String {
         let command = words.map {
             "\"" + $0.replacing("%", with: "%%").replacing(/["\\]/) { "\\\($0.output)" } + "\""

@@ -1,13 +1,13 @@
 import NodeIO
 
-/// The group whose members may use root's node, unless the operator names another.
+/// The default Unix group whose users may use a node that runs as root.
 struct UserGroup {
     let layout: HostLayout
     /// The user who has logged in.
     let user: String
 
     static let name = "magpie"
-    /// The group's GID, which neither `groupadd` nor systemd assigns.
+    /// The group's preferred GID, outside the ranges that `groupadd` and systemd allocate from.
     ///
     /// It is fixed because tasks carry groups between hosts by number.
     private static let usualID = "60946"

@@ -21,7 +21,7 @@ struct UserManager {
         "us": 1e-6, "ms": 1e-3, "s": 1, "min": 60,
     ]
 
-    /// Takes the output of `systemctl show`.
+    /// Parses the output of `systemctl show` for the unit.
     init(unit: String, shown: String, home: HomeKind) {
         (self.unit, self.home) = (unit, home)
         let lines = shown.split(separator: "\n").map(String.init)
@@ -59,7 +59,7 @@ struct UserManager {
     }
 
     private var boot: Doctor.Finding? {
-        // Starting after user sessions implies starting after network mounts, but not autofs.
+        // A unit ordered after user sessions starts after network mounts, but not after autofs.
         let enough: [Substring] =
             home == .automounted
             ? ["autofs.service"] : ["remote-fs.target", "systemd-user-sessions.service"]
@@ -75,7 +75,7 @@ struct UserManager {
                 + "the node then stays down; \(dropIn("home", lines))")
     }
 
-    /// The command that adds a drop-in, named to sort after Ubuntu's `timeout.conf`.
+    /// Advice on adding a systemd drop-in file, named to sort after Ubuntu's `timeout.conf`.
     private func dropIn(_ name: String, _ lines: [String]) -> String {
         let (folder, text) = ("/etc/systemd/system/\(unit).d", lines.map { $0 + #"\n"# }.joined())
         return "have an admin run: sudo mkdir -p \(folder) && printf '\(text)' "

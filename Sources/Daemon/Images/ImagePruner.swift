@@ -14,7 +14,7 @@ struct ImagePruner: Sendable {
     /// How often the limit is checked.
     static let interval: Duration = .seconds(60)
 
-    /// Enforces the limit until canceled; reports removals and errors to `notice`.
+    /// Enforces the image store's size limit until canceled; `notice` gets removals and errors.
     func run(limitBytes: UInt64, notice: @Sendable (String) -> Void) async {
         while !Task.isCancelled {
             do {

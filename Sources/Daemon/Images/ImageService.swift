@@ -16,7 +16,7 @@ actor ImageService {
     /// The blobs being written, each with its queue of waiting writers.
     private var turns: [ImageDigest: [CheckedContinuation<Void, Never>]] = [:]
 
-    /// The most incoming blobs, and manifests; beyond it the least recently used is dropped.
+    /// The limit on incoming blobs, and separately manifests; the least recently used is dropped.
     static let incomingMax = 8
 
     init(store: ImageStore) {

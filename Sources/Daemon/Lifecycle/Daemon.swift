@@ -243,7 +243,7 @@ enum Daemon {
         return entry
     }
 
-    /// The seeds given to a node that has already joined; empty if they do not resolve.
+    /// Resolves the seed addresses passed to a node that has already joined; empty on failure.
     private static func seedsOfMember(_ join: Join?, _ logger: Logger) -> [PeerAddress] {
         guard let join else { return [] }
         do {

@@ -1,8 +1,8 @@
 import Dispatch
 
-/// Lets a task await POSIX signals.
+/// Lets a Swift task await POSIX signals.
 ///
-/// None is lost once `caught` returns; until then their default actions apply.
+/// No signal is lost once `caught` returns; until then the default actions apply.
 struct Signals {
     private let sources: [any DispatchSourceSignal]
     private let stream: AsyncStream<Void>

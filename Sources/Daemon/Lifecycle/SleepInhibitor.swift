@@ -5,7 +5,7 @@ import Runner
 
 /// Holds a logind inhibitor lock against sleep while the node has tasks.
 struct SleepInhibitor {
-    /// The process that holds the lock until its stdin closes, as when the daemon dies.
+    /// The process holding the sleep inhibitor lock until its stdin closes, as at daemon exit.
     private var holder: (process: Child, input: Descriptor)?
     private let program: String
     private let logger: Logger
@@ -21,7 +21,7 @@ struct SleepInhibitor {
         "a suspend kills running tasks; turn automatic suspend off, or have an administrator run "
         + "'systemctl mask sleep.target'"
 
-    /// `systemd-inhibit`, on a machine that has logind and can sleep.
+    /// The `systemd-inhibit` program; `nil` unless the machine has logind and can sleep.
     static var usualProgram: String? {
         guard Files.exists("/run/systemd/seats"), Files.text("/sys/power/state")?.isEmpty == false,
             Files.linkTarget("/etc/systemd/system/sleep.target") != "/dev/null"

@@ -33,7 +33,7 @@ struct JSONLogHandler: LogHandler {
         var texts = fields.mapValues(\.description)
         let message = texts.removeValue(forKey: "message") ?? event.message.description
         texts["error"] = event.error.map { "\($0)" } ?? texts["error"]
-        // Rename the field: `node` is reserved for the logging node.
+        // Rename the `node` field to `member`: `node` is reserved for the node that logs.
         texts["member"] = texts.removeValue(forKey: "node") ?? texts["member"]
         let head = [
             ("time", "\(NodeDriver.wallTime)"), ("level", event.level.rawValue), ("node", node),

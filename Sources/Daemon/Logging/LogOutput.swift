@@ -38,7 +38,7 @@ struct LogOutput: Sendable {
 
 /// Guesses the log format when the settings cannot be read.
 extension LogOutput {
-    /// Reads the flags, environment and configuration files, ignoring errors.
+    /// Guesses the log settings from flags, environment and configuration files, ignoring errors.
     init(guessingFrom given: OptionTexts) {
         let environment = ProcessInfo.processInfo.environment
         var values: OptionTexts = [:]
@@ -52,7 +52,7 @@ extension LogOutput {
             node: values["name"]?.last ?? ProcessInfo.processInfo.hostName)
     }
 
-    /// Guesses from an unparsable command line; `nil` unless it is `start` or `join`.
+    /// Guesses the log settings from an unparsable `start` or `join` command line; otherwise `nil`.
     init?(guessingFromArguments arguments: [String]) {
         guard arguments.first == "start" || arguments.first == "join" else { return nil }
         var given: OptionTexts = [:]

@@ -45,7 +45,8 @@ struct DeviceWatch: Sendable {
             + (busy.isEmpty ? [] : [MachineFault(.gpuBusy, busy)])
     }
 
-    /// A copy with initial GPU readings; call it after the runner's recovery.
+    /// A copy of this watch with initial GPU readings; call it once the runner has found the
+    /// containers of an earlier daemon.
     func reading(beside runner: ContainerRunner) -> DeviceWatch {
         var watch = self
         watch.readings = census.readings(of: inventory, tasks: runner.deviceUsers)
@@ -67,7 +68,8 @@ struct DeviceWatch: Sendable {
                 || watch.labels != before.labels
             {
                 try await Task.sleep(for: Self.writeTime)
-                // A driver that was loaded after the daemon's start lacks some of its device nodes.
+                // Create the `/dev` files that a GPU driver lacks if it was loaded after the daemon
+                // started.
                 await thread.run { GPUDriver.makeNodes() }
                 watch.roll = watch.census.roll
                 watch.catalog = settings.readCatalog(watch.roll)

@@ -34,7 +34,7 @@ final class MachineWatch: Sendable {
     /// The machine's current faults.
     var faults: [MachineFault] { found.withLock { Self.all($0) } }
 
-    /// Runs until it is canceled.
+    /// Monitors the machine's faults until canceled.
     func run(_ driver: NodeDriver, _ runner: ContainerRunner?, address: PeerAddress) async {
         await withDiscardingTaskGroup { group in
             group.addTask { [self] in
@@ -53,7 +53,8 @@ final class MachineWatch: Sendable {
     }
 
     private func watchHost(_ driver: NodeDriver, _ address: PeerAddress) async throws {
-        // An `--advertise` address counts as lost only if it was once local; behind NAT it is not.
+        // Report an `--advertise` address as lost only if this machine once had it; a NAT address
+        // is never local.
         var (mounts, shouldOwn) = (mounts, settings.advertise == nil)
         while true {
             let isOwn = DaemonSettings.isOwn(address.ip)

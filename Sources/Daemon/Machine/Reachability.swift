@@ -1,10 +1,10 @@
 import Cluster
 import Model
 
-/// Chooses which peers to dial, and derives faults from the results and peers' reports.
+/// Chooses which peers to probe, and derives network faults from the results and peers' reports.
 ///
-/// Each node dials the next two in ID order, and gossips its failures. A node that neither of its
-/// two diallers can reach reports its own port as closed. Source: decision 110.
+/// Each node connects to the next two nodes in ID order, and gossips its failures. A node that
+/// neither of its two predecessors can reach reports its own port as closed. Source: decision 110.
 struct Reachability {
     /// The result of dialling a peer.
     enum Outcome {
@@ -58,7 +58,7 @@ struct Reachability {
     mutating func dialled(_ member: NodeStatus, _ outcome: Outcome, at now: Instant) {
         guard var peer = peers[Target(member)] else { return }
         peer.failureCount += 1
-        // Complain only after several failures, so that gossip detects an outage first.
+        // Report a peer only after several failed probes, so that gossip detects an outage first.
         if peer.failureCount >= (outcome == .unanswered ? 10 : peer.wasReached ? 4 : 2) {
             peer.complaint = outcome == .rankPortsBlocked ? .peerRankPortsClosed : .peerClosed
         }

@@ -6,7 +6,7 @@ struct CheckpointMetrics: Sendable {
     private var counts: [String: UInt64] = [:]
     private var storeTimes = DurationHistogram(bounds: DurationHistogram.longBounds)
 
-    /// The values of the `result` label, without failures that only the core detects.
+    /// The values of the metric's `result` label, except failures that only the core detects.
     private static let results =
         ["stored", "unchanged"]
         + CheckpointFailure.Cause.allCases.filter { $0 != .notCopied && $0 != .timedOut }
@@ -15,7 +15,7 @@ struct CheckpointMetrics: Sendable {
     mutating func record(
         _ result: CheckpointResult, _ request: CheckpointRequest, after time: Duration
     ) {
-        // Count a multi-rank checkpoint once: at the merge, or on the rank that fails.
+        // Count a multi-rank checkpoint once: when its parts are merged, or on the rank that fails.
         switch (request.step, result) {
         case (.confirm, _), (.read, .stored): return
         default: break

@@ -16,7 +16,7 @@ enum Counter: Hashable, Sendable {
     case leasesExtended
     case diskWritesFailed
 
-    /// Every counter with every label value; each is reported from the start.
+    /// All counters, once per label value, so that each is exported even while it is zero.
     static let all: [Counter] =
         [
             .datagramsSent, .framesSent, .claimsRequested, .claimsGranted, .claimsDenied,
@@ -70,7 +70,7 @@ enum Counter: Hashable, Sendable {
         }
     }
 
-    /// The value of the label `reason`.
+    /// The value of the metric's `reason` label, if it has one.
     var reason: String? {
         switch self {
         case .packetsDropped(let reason): reason

@@ -16,7 +16,7 @@ struct ZoneDatabase: Sendable {
 
     let folder: String
 
-    /// The database in `TZDIR`, or else in the usual place, or else the portable build's.
+    /// The tz database in `TZDIR`, or else the system's, or else the copy in the portable build.
     static let system = ZoneDatabase(
         folder: ProcessInfo.processInfo.environment["TZDIR"].flatMap { $0.isEmpty ? nil : $0 }
             ?? PortableBuild.hostOrBundled("/usr/share/zoneinfo"))

@@ -13,9 +13,9 @@ struct DaemonFlag: Sendable {
     enum Form {
         /// Takes no value on the command line, and `true` or `false` elsewhere.
         case toggle
-        /// The last value counts.
+        /// The option takes one value; if it is repeated, the last wins.
         case single
-        /// All values count; in a variable, commas separate them.
+        /// The option may be repeated; in an environment variable, commas separate the values.
         case repeatable
     }
 

@@ -329,7 +329,7 @@ struct DaemonOptionTable {
         help: "Join token. Other local users can briefly see it; prefer --token-file.")
 }
 
-/// The minimum for `--memory`: that of the smallest task.
+/// The minimum for `--memory`: enough for the smallest possible task.
 private let memoryBytesMin: UInt64 = 4 << 20
 /// The minimum for `--files-max`.
 private let filesSizeBytesMin: UInt64 = 1 << 20

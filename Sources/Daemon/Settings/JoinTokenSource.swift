@@ -11,7 +11,7 @@ enum JoinTokenSource: Equatable, Sendable {
     /// No token option was given: prompt at the terminal, if any.
     case terminal
 
-    /// The token options; setting either overrides both in lower-priority sources.
+    /// The names of the two token options; setting one overrides both in lower-priority sources.
     static let options = ["token", "token-file"]
 
     init(text: String?, file: String?) throws {

@@ -5,7 +5,7 @@ import Model
 import Runner
 
 extension NodeOptions {
-    /// Normalizes each value, and omits defaults.
+    /// Extracts the node's non-default options from its settings, with normalized values.
     init(_ settings: DaemonSettings) {
         self.init()
         let shared = SharedFolder.paths(in: settings.labels)

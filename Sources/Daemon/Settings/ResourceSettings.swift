@@ -13,7 +13,7 @@ struct ResourceSettings {
 
     private let excludedGPUs: [String]
     private let labels: [String]
-    /// How many more bytes of labels would fit.
+    /// How many more bytes of labels fit within the size limit of the node's metadata.
     private let spareBytes: Int
 
     /// How many bytes of a node's metadata its labels and resources may take together.

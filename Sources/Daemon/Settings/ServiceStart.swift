@@ -18,7 +18,7 @@ struct ServiceStart {
         environment["STATE_DIRECTORY"]?.split(separator: ":").contains(usual[...]) == true
     }
 
-    /// `nil` unless the systemd unit runs the daemon, or `directory` is the unit's.
+    /// Prepares the checks; `nil` unless the systemd unit runs this daemon or uses `directory`.
     init?(directory: String, environment: [String: String]) {
         file = ServiceFile()
         guard Self.isUnit(environment) || directory == file.dataDirectory else { return nil }

@@ -3,9 +3,9 @@ import Foundation
 import NodeIO
 import Runner
 
-/// One start's options, saved so that the next start can warn of missing ones.
+/// The options of a daemon start, saved so that the next start can warn if it omits any.
 ///
-/// Saved options are never applied: omitting one must revoke what it allowed.
+/// Saved options are never applied: omitting an option must revoke what it allowed.
 struct StartRecord: Codable, Equatable {
     private let options: OptionTexts
     /// Whether the systemd unit ran the daemon.

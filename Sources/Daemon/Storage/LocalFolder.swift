@@ -3,20 +3,22 @@ import NodeIO
 import OperatingSystem
 import Secrets
 
-/// A rootless node's local data directory, since a network home can't hold image layers.
+/// A rootless node's data directory on a local disk, used because a network-mounted home folder
+/// cannot hold image layers.
 enum LocalFolder {
     static let path = "/var/tmp/magpie-\(geteuid())"
     static let advice =
         "the home folder is on the network, so the node uses \(path), which the host may clean; if there is a better local folder, set data-dir"
 
-    /// Whether `directory` is an unused default on a network mount, so the local folder is used.
+    /// Whether to use a folder on a local disk instead of `directory`, because that is a default
+    /// data directory on a network mount and holds no node.
     static func replaces(_ directory: String) -> Bool {
         let user = UserNode(ProcessInfo.processInfo.environment)
         return geteuid() != 0 && [user.usualDirectory, user.hostDirectory].contains(directory)
             && !Files.exists("\(directory)/state.sqlite") && MountTable.isRemote(directory)
     }
 
-    /// Saves this folder as the host's default, for later commands and `client cluster up`.
+    /// Creates the data directory on a local disk, and saves it as this host's default `data-dir`.
     static func choose() throws -> String {
         try check(path, making: true)
         let stored = StoredOptions(path: HostLayout().optionsFile)

@@ -3,7 +3,7 @@ import Runner
 
 /// A task that calls the API; its requests may reach only host files that it already mounts.
 struct CallingTask: Sendable {
-    /// The ID shown to users.
+    /// The calling task's ID as users see it; for a chunk or rank, that of its array or task.
     let id: TaskID
     let spec: TaskSpec
 
@@ -49,7 +49,7 @@ struct CallingTask: Sendable {
             return spec.account == other.account
         }
         let (own, wanted) = (spec.options, other.options)
-        // The image defines the default user and user names, so the images must match too.
+        // Two tasks' users match only in the same image, which defines names and the default user.
         let isRoot = own.user == nil && spec.rootfs == .host
         return (isRoot || own.user == wanted.user && spec.rootfs == other.rootfs)
             && (wanted.hasUserNamespace || !own.hasUserNamespace)

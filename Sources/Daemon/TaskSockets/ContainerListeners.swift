@@ -6,7 +6,7 @@ import Synchronization
 
 /// Keeps one listening socket for each container that needs it, from its start to its removal.
 final class ContainerListeners: Sendable {
-    /// Listens in a container, or returns `nil`; it may block.
+    /// Opens a listening socket in a container, or returns `nil`; it may block.
     typealias Opener = @Sendable (ContainerID) -> (any NIOCore.Channel)?
 
     private let open: Opener

@@ -60,7 +60,7 @@ final class TaskSocket: Sendable, ConnectionLimit {
         return count <= UserConnectionLimit.countMax
     }
 
-    /// The task's submitter, while the container's attempt lasts.
+    /// The task's submitter as an API caller; throws once the container's attempt has ended.
     func caller() async throws -> Caller {
         let spec = try await driver.read { [container] in $0.spec(ofLive: container) }
         guard let spec, spec.options.hasClient, let name = spec.submitter else {

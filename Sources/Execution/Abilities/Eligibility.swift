@@ -50,7 +50,7 @@ package struct Eligibility: Sendable {
         return reasons
     }
 
-    /// Why a peer can't run the task, by its metadata; a drain is listed only if nothing else is.
+    /// Why a peer can't run the task, per its metadata; a drain is listed only as the sole reason.
     package static func reasons(against spec: TaskSpec, on member: NodeMetadata) -> [Ineligibility]
     {
         let reasons = Eligibility(member, assuming: true).reasons(against: spec)

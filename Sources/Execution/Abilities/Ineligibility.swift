@@ -11,7 +11,7 @@ package enum Ineligibility: Hashable, Sendable {
     case troubled(NodeTrouble)
     /// The node's machine lacks something that the task needs.
     case faulty(MachineFault)
-    /// The node does not advertise what it allows; `release` is set if its version is the cause.
+    /// The node does not advertise what it allows; `release` is set if it is too old to do so.
     case unconfirmed(release: String?)
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)
@@ -29,7 +29,7 @@ package enum Ineligibility: Hashable, Sendable {
     case rootfsForbidden(String)
     /// The task's software was built for another kind of machine.
     case otherArchitecture(String, wanted: String)
-    /// The task's software needs a file of the node that is not there.
+    /// The task's software needs a host file that the node lacks.
     case missingFile(String)
     /// The task sets resource limits, and the node can't enforce any.
     case noResourceLimits
@@ -105,7 +105,7 @@ extension Ineligibility: CustomStringConvertible {
 }
 
 extension Ineligibility {
-    /// How to fix this on the named node; `nil` if it ends by itself.
+    /// How to make `node` eligible for the task; `nil` if the cause goes away by itself.
     package func remedy(on node: String) -> String? {
         func restart(with option: String, _ value: String? = nil) -> String {
             "restart \(node) with --\(option)\(value.map { " " + Self.quoted($0) } ?? "") "
@@ -152,7 +152,7 @@ extension Ineligibility {
         }
     }
 
-    /// The command that restarts nodes with a setting, in parentheses; without names, all nodes.
+    /// A hint, in parentheses, with the command that applies a setting to `nodes` (all if empty).
     package static func command(setting: String, on nodes: [String] = []) -> String {
         let words = (nodes + ["--set", setting]).map(quoted).joined(separator: " ")
         return "(over ssh: client cluster up \(words))"

@@ -9,12 +9,12 @@ package import Table
 /// too, this node claims the task again, to fail it. Declines are known from attempt rows and also
 /// from gossip, since a record keeps few rows and an array has many records.
 package struct MissingVolumes: Sendable {
-    /// The number of `records` for each task or array.
+    /// How many unfinished records this node has declined, for each task or array.
     private var counts: [TaskID: Int] = [:]
-    /// Maps each unfinished record that this node declined to its task or array.
+    /// Maps the ID of each unfinished record that this node declined to its owning task or array.
     private var records: [TaskID: TaskID] = [:]
 
-    /// Starts with no tasks.
+    /// Creates a tracker with no declined tasks.
     package init() {}
 
     /// Handles a changed or removed (`nil`) record; returns its task or array if this node has just
@@ -42,12 +42,14 @@ package struct MissingVolumes: Sendable {
             && Self.anyPeerMayHave(volumesOf: record, membership)
     }
 
-    /// The declined tasks still queued, oldest first; claimable again once all peers decline too.
+    /// The queued tasks that this node declined, oldest first.
+    ///
+    /// It may claim them again once all peers have declined them too.
     package func waiting(in table: TaskTable) -> [TaskID] {
         records.keys.filter { table.record($0)?.state == .queued }.sorted()
     }
 
-    /// The pseudo file names that this node gossips as missing, one per queued task it declined.
+    /// The queued tasks that this node declined, as pseudo file names to gossip as missing.
     package func announcements(in table: TaskTable) -> [String] {
         waiting(in: table).filter { records[$0] == $0 }.prefix(NodeReport.missingFilesMax)
             .map(Self.name)

@@ -81,8 +81,8 @@ package struct NodeAbilities: Sendable {
         NodeAbilities(member, assuming: false).has(.allowsHostNetwork)
     }
 
-    /// Whether a member gives tasks an outbound network and enforces their limits; `nil` if it runs
-    /// no tasks, or does not say.
+    /// Whether a node offers tasks an outbound network, and whether it enforces their limits; `nil`
+    /// if it runs no tasks or advertises no abilities.
     package static func offers(of member: NodeMetadata) -> (outbound: Bool, limits: Bool)? {
         let own = NodeAbilities(member, assuming: false)
         guard member.report != nil, own.has(.runsTasks) else { return nil }
@@ -105,7 +105,7 @@ package struct NodeAbilities: Sendable {
         return report
     }
 
-    /// The fingerprint by which peers know a path or a capability.
+    /// The 32-bit hash under which an allowed path or capability is advertised to peers.
     package static func key(_ name: String) -> UInt32 { hash(name.utf8) }
 
     /// Whether the node is known to lack a system file.

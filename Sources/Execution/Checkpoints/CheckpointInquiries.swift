@@ -20,14 +20,14 @@ package struct CheckpointInquiries: Sendable {
         let end: Instant
         /// The peers that were asked, and have not answered.
         var silent: [NodeID]
-        /// The silent peers, plus the members that could not be asked.
+        /// The peers that have not answered, plus the nodes that could not be asked.
         var unheard: Set<NodeID>
     }
 
     private static let repeatInterval: Duration = .milliseconds(250)
 
     private let wait: Duration
-    /// The open inquiries by number; at most one per claim.
+    /// The pending queries to peers for checkpoints, by number; at most one per claim.
     private var inquiries: [UInt64: Inquiry] = [:]
 
     init(timing: BlobTiming) {
@@ -47,7 +47,7 @@ package struct CheckpointInquiries: Sendable {
         return poll(number, at: now)
     }
 
-    /// Asks the silent peers again, or goes on without them.
+    /// Repeats a checkpoint query to peers that have not answered, or gives up at the deadline.
     mutating func poll(_ number: UInt64, at now: Instant) -> [Action] {
         guard let inquiry = inquiries[number] else { return [] }
         guard now < inquiry.end, !inquiry.silent.isEmpty else { return finish(number) }

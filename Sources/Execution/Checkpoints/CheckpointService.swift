@@ -16,7 +16,7 @@ package enum CheckpointCommand {
     case copied(ContainerID, copies: Int)
     /// Take a periodic checkpoint now, unless one is being taken.
     case takeNow(ContainerID)
-    /// The blob store, or a multi-rank round, has answered a request.
+    /// A checkpoint request has a result, from the blob store or from a round of all ranks.
     case stored(ContainerID, CheckpointRequest, CheckpointResult)
     /// Tell the user something about the attempt's checkpoints.
     case remark(ContainerID, CheckpointRemark)
@@ -35,7 +35,7 @@ package struct CheckpointService: Sendable {
     /// The checkpoint components' timers.
     package enum Timer: Sendable {
         case taker(CheckpointTaker.Timer)
-        /// Retry or time out an inquiry.
+        /// Resend or time out a query to peers for a task's checkpoints.
         case inquiry(UInt64)
         /// Retry a multi-rank round's queries.
         indirect case round(ContainerID, UInt64)

@@ -9,11 +9,12 @@ import Table
 /// checkpoint. A final one is recorded at once, and `AttemptEndings` waits for its copy. With
 /// `--nodes`, rank 0 uses `CheckpointRounds`, and other ranks take only their final part.
 package struct CheckpointTaker: Sendable {
-    /// What the taker reads about the rest of the node, for one attempt.
+    /// The node state that `CheckpointTaker` reads for one attempt.
     struct Context {
         /// What the table knows of the task's checkpoints.
         let register: CheckpointRegister
-        /// Whether the claim is live, and the program runs or is rank 0 awaiting other ranks.
+        /// Whether the claim is live, and either the program runs or this is rank 0 awaiting other
+        /// ranks.
         let isRunning: Bool
         /// Whether this node holds a lease but has no peer that could take a copy.
         let isAlone: Bool
@@ -24,7 +25,7 @@ package struct CheckpointTaker: Sendable {
 
     /// The deadlines of an attempt.
     package enum Timer: Sendable {
-        /// Another interval has passed.
+        /// A task's checkpoint interval has elapsed.
         case interval(ContainerID)
         /// The final checkpoint has timed out.
         case finalOverdue(ContainerID)
@@ -96,7 +97,7 @@ package struct CheckpointTaker: Sendable {
             + request(id, isSuccess ? .exited : exit.code < 128 ? .failed : .killed, context)
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer; ignores one that is obsolete.
     mutating func expired(_ timer: Timer, _ context: Context) -> [Action] {
         let id = timer.attempt
         guard case .interval = timer else {
@@ -192,8 +193,9 @@ package struct CheckpointTaker: Sendable {
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
     ) -> [Action] {
         guard let attempt = attempts[id] else { return [] }
-        // Send no previous tree to compare with if it is damaged, or if a pending newer one makes
-        // "unchanged" ambiguous. Rank 0 sends it despite a pending tree, since rounds need it.
+        // The store compares the folder with `previous` to detect changes. Omit `previous` if it is
+        // damaged, or if a newer checkpoint is pending, which would make "unchanged" ambiguous.
+        // Rank 0 sends it even with one pending, since checkpoint rounds need it.
         let isClear = attempt.pending == nil || attempt.role == .rankZero
         let previous = isClear ? attempt.recorded?.tree.digest : nil
         var request = CheckpointRequest(
@@ -204,7 +206,7 @@ package struct CheckpointTaker: Sendable {
         return [.store(.storeCheckpoint(id, request))]
     }
 
-    /// Marks a newly stored tree as pending, and releases the previous pending tree.
+    /// Makes a newly stored checkpoint the pending (unrecorded) one, releasing the one it replaces.
     private mutating func take(_ result: CheckpointResult, of id: ContainerID, _ context: Context)
         -> [Action]
     {

@@ -7,7 +7,7 @@ struct Resumption: Sendable {
     private var candidates: [Checkpoint]
     private var caveat: CheckpointStart.Caveat?
 
-    /// Chooses from the table, after peers' checkpoints were merged in.
+    /// Chooses a checkpoint from the task's record, after the peers' reports were merged into it.
     init(for claim: Claim, _ record: TaskRecord, _ hearing: CheckpointInquiries.Hearing) {
         candidates = record.checkpoints
         let newest = candidates.first == claim.spec.checkpoint?.start ? nil : candidates.first
@@ -23,10 +23,10 @@ struct Resumption: Sendable {
     /// The checkpoint to restore.
     var checkpoint: Checkpoint? { candidates.first }
 
-    /// The starting point to record in the attempt's row.
+    /// Which checkpoint the attempt starts from, as recorded in its row.
     var start: CheckpointStart { CheckpointStart(time: checkpoint?.time, caveat: caveat) }
 
-    /// The chosen checkpoint can't be fetched: takes the next older one, or none.
+    /// Falls back to the next older checkpoint, or to none, when the chosen one cannot be fetched.
     mutating func fallBack() {
         candidates = Array(candidates.dropFirst())
         caveat = .newestLost
@@ -43,7 +43,7 @@ struct Resumption: Sendable {
         // Skip attempts whose rows already record their final checkpoint.
         let open = rows.filter { $0.outputs.checkpoint == nil && $0.phase <= .lost }
         if open.contains(where: { unheard.contains($0.node) }) { return true }
-        // Beyond those, only an attempt missing from the table can have a newer checkpoint.
+        // Otherwise only an attempt that is missing from the table can have a newer checkpoint.
         let first = newest == nil ? 1 : rows.first { $0.token == newest?.token }?.count.used
         guard let first, claim.id.token.generation == newest?.token.generation ?? 1 else {
             return true

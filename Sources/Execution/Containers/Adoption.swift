@@ -3,13 +3,13 @@ import Table
 
 /// What becomes of a container that an earlier daemon left behind.
 enum Adoption {
-    /// No open task has an attempt for the container.
+    /// Discard the container: it belongs to no attempt of an unfinished task.
     case discard
     /// The program keeps running; the actions update the table and the timers.
     case resume(Allocation, [Action])
     /// The container must be killed, for the allocation's `endCause`.
     case kill(Allocation, because: EndCause)
-    /// The container has ended, and its last event is still unhandled.
+    /// The container has exited, and its exit event has not been handled yet.
     case ended(Allocation)
 
     init(
@@ -52,11 +52,11 @@ enum Adoption {
     ) -> Adoption {
         let id = allocation.id
         var allocation = allocation
-        // Prefer the container's age, since the wall clock may have changed after its start.
+        // Take the run time from the container's age if known: the wall clock may have changed.
         let runTime = max(age ?? allocation.started.map { context.wallTime - $0 } ?? .zero, .zero)
         var actions: [Action] = [.replicateLog(id)]
         if row.phase < .running {
-            // The daemon ended before it could report the start.
+            // The previous daemon exited before it could report the program's start.
             allocation.started = context.wallTime + (.zero - runTime)
             actions = AttemptReport(allocation, context).row(.running)
         }

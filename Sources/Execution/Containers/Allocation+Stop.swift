@@ -23,7 +23,7 @@ extension Allocation {
 }
 
 extension ContainerID {
-    /// Records the cause, then kills, so that a restarted daemon knows it was a kill.
+    /// Saves the cause before killing the container, so that a restarted daemon knows why it ended.
     func kill(because cause: EndCause) -> [Action] {
         [.container(self, .noteEnd(cause)), .container(self, .kill)]
     }

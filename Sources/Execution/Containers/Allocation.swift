@@ -13,14 +13,14 @@ package struct Claim: Sendable {
     let count: AttemptCount
     /// How often the task was preempted before.
     package var preemptionCount: UInt32 = 0
-    /// The containers that must end before this claim's is created.
+    /// The preemptions whose victims must exit before this claim's container is created.
     package var preemptions: [Preemption] = []
     /// The `shortName` of each GPU on which the task's array keeps failing.
     package var avoidedGPUs: Set<String> = []
     /// The rank's coordination state; `nil` without `--nodes`.
     package var rank: RankDuty?
 
-    /// Describes a grant.
+    /// Makes a claim from the lock's grant.
     package init(id: ContainerID, session: SessionID, spec: TaskSpec, count: AttemptCount) {
         (self.id, self.session, self.spec, self.count) = (id, session, spec, count)
     }
@@ -41,13 +41,13 @@ package struct Allocation: Sendable {
         case ended
     }
 
-    /// The grant, with the spec that the container is made from.
+    /// The lock's grant of the task, with the spec from which the container is created.
     package var claim: Claim
     /// When the claim was granted.
     let claimed: WallTime
     /// How many machine load reports the node had seen when it reserved the task's resources.
     package let pressureReports: Int
-    /// How far the container has come.
+    /// The container's lifecycle stage.
     package var phase: Phase
     /// Whether the runner was asked to create the container; until then it waits for its image.
     var isCreateRequested = false
@@ -89,7 +89,7 @@ package struct Allocation: Sendable {
 
     /// The task and its fencing token.
     package var id: ContainerID { claim.id }
-    /// What the container is made from.
+    /// The task spec from which the container is created.
     package var spec: TaskSpec { claim.spec }
 
     /// Whether the container must end when the node's lease does.
@@ -108,7 +108,8 @@ package struct Allocation: Sendable {
         switch event {
         case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
         case .killed(let cause): endCause = endCause ?? cause
-        // The program exited first, so forget the stop, except for a rank or a lost claim.
+        // The program exited before it was stopped, so clear the stop cause, unless this is a rank
+        // or the claim was lost.
         case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
         case .used(let used): usage = used
         case .stopped(let time): ended = time

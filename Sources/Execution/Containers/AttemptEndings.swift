@@ -10,15 +10,15 @@ import Table
 /// a second node, notify the lock. Each wait is bounded, and losing the lease cancels none.
 struct AttemptEndings: Sendable {
     private enum Step: Sendable {
-        /// The outputs are being stored; the checkpoint is the attempt's last, if known.
+        /// The outputs are being stored; carries the attempt's last checkpoint, if known.
         case storing(Allocation, ExitStatus, Checkpoint?)
-        /// A killed container's files are being stored; `reason` is set if it vanished.
+        /// A killed container's files are being stored; `reason` is set if the container vanished.
         case salvaging(Allocation, reason: String?)
         /// The attempt's row is written; the close or release is sent once these trees are copied.
         case copying(Set<BlobDigest>, settlement: Action)
     }
 
-    /// How long a task's last attempt delays its close for the outputs to be copied.
+    /// How long a task's last attempt waits for its outputs to be copied before closing the task.
     ///
     /// Copying continues afterwards. If the node dies during the wait, the task counts as lost.
     static let lastAttemptWait: Duration = .seconds(1)
@@ -26,7 +26,7 @@ struct AttemptEndings: Sendable {
     private let timing: BlobTiming
     private let mutation: NodeMutation?
     private var steps: [ContainerID: Step] = [:]
-    /// The attempts in `steps` whose claim no session of this node holds.
+    /// The ending attempts whose claims are not held by any session of this node.
     private var unclaimed: Set<ContainerID> = []
 
     init(timing: BlobTiming, mutation: NodeMutation?) {
@@ -34,7 +34,7 @@ struct AttemptEndings: Sendable {
         self.mutation = mutation
     }
 
-    /// Whether the store may still read the container.
+    /// Whether the container's files are still being read into the blob store.
     func isStoring(_ id: ContainerID) -> Bool {
         switch steps[id] {
         case .storing, .salvaging: true
@@ -103,7 +103,7 @@ struct AttemptEndings: Sendable {
     {
         let id = allocation.id
         let trees = record.latestAttempt?.outputs.trees ?? []
-        // The attempt counts as unclaimed until a new session keeps its claim.
+        // Treat the attempt's claim as lost until the lock confirms it for a new session.
         unclaimed.insert(id)
         return copy(trees, of: allocation, then: .lock(LeaseKeeper.giveBack(id, record)), at: now)
     }
@@ -121,7 +121,8 @@ struct AttemptEndings: Sendable {
         }
         guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         outputs.checkpoint = checkpoint
-        // `outputs` already has the input notice, and the row has no space for it twice.
+        // Strip the warning about inputs from the note: `outputs` has it too, and the row cannot
+        // fit both.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
         }
@@ -152,7 +153,7 @@ struct AttemptEndings: Sendable {
         return trees.isEmpty ? endCopyWait(id) : []
     }
 
-    /// Closes the task or releases its claim without waiting for the copies, which continue.
+    /// Closes the task or releases its claim while its outputs are still being copied to peers.
     mutating func endCopyWait(_ id: ContainerID) -> [Action] {
         guard case .copying(_, let settlement) = steps[id] else { return [] }
         return settle(id, settlement)
@@ -165,7 +166,7 @@ struct AttemptEndings: Sendable {
         return markExit(of: id, table)
     }
 
-    /// A new session has kept the claim.
+    /// Records that the attempt's claim carried over to a new lock session.
     mutating func claimKept(_ id: ContainerID) { unclaimed.remove(id) }
 
     // MARK: Steps
@@ -179,7 +180,7 @@ struct AttemptEndings: Sendable {
         ]
     }
 
-    /// Publishes the program's exit, so that no other node runs it again.
+    /// Records the program's exit in the task table, so that no other node reruns the task.
     private func markExit(of id: ContainerID, _ table: TaskTable) -> [Action] {
         guard case .storing(_, let exit, _) = steps[id], let row = table.attempt(id)?.marking(exit)
         else { return [] }
@@ -243,9 +244,11 @@ extension Allocation {
     /// Whether the attempt's files are stored even if the lease ends or the guard or conmon dies.
     var keepsFilesIfLost: Bool { phase == .running && filesToKeep != nil && !survivesLoss }
 
-    /// The files to store; none if the task starts over elsewhere, so as not to delay it.
+    /// The files to store; `nil` if the task restarts on another node, so the restart is not
+    /// delayed.
     ///
-    /// With checkpoints they are stored anyway, since a resumed attempt does not rewrite them.
+    /// A task with checkpoints always stores its files, since a resumed attempt does not rewrite
+    /// them.
     fileprivate var filesToKeep: TaskFiles? {
         isHandedBack && spec.checkpoint == nil ? nil : spec.files
     }

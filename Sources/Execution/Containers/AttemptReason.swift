@@ -4,7 +4,9 @@ package import Model
 package enum AttemptReason {
     static let leaseExpired = "the node's lease expired"
     static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
-    /// The reason for a lost attempt; short, so that the node's own, longer row wins a merge.
+    /// The reason that peers record for an attempt whose node was lost.
+    ///
+    /// It is short because the longer text wins a merge, and the lost node's own reason should win.
     package static let nodeLost = "its node was lost"
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
@@ -46,7 +48,7 @@ package enum AttemptReason {
         reason.isEmpty ? "exited with code \(exit.code)" : reason
     }
 
-    /// The reason of an attempt that counts as lost, since a pause may have caused its failure.
+    /// The reason text for a failed attempt that counts as lost, since a pause may have broken it.
     package static func disturbed(_ failure: String) -> String {
         "it ended during a pause or right after it (\(failure))"
     }

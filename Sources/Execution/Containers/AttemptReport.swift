@@ -10,7 +10,7 @@ import Table
 struct AttemptReport {
     /// How the end of an attempt is reported.
     struct Ending {
-        /// Writes the terminal row.
+        /// The actions that write the attempt's final row to the task table.
         let row: [Action]
         /// Closes the task or releases the claim.
         let settlement: Action
@@ -133,7 +133,7 @@ struct AttemptReport {
         return ended(.failure, as: .failed, exit: exit, reason: reason)
     }
 
-    /// Releases the claim if the task runs again after such an end, and else closes it as `kind`.
+    /// Releases the claim if the task restarts after `end`; otherwise closes the task as `kind`.
     func ended(
         _ end: AttemptEnd, as kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String
     ) -> Ending {
@@ -190,7 +190,7 @@ struct AttemptReport {
             row.usage = allocation.usage
             row.ended = endTime
         }
-        // A chunk has no record before its first claim.
+        // A chunk needs its own kind of write, since it has no record before its first claim.
         let chunk = allocation.spec.chunkID
         let write = Action.table(
             chunk.map { .writeChunkAttempt($0, row) } ?? .writeAttempt(id.task, row))
@@ -226,7 +226,7 @@ struct AttemptReport {
         if allocation.isLeaseBound, let deadline = context.guardDeadline {
             end = min(end, context.clock.time(at: deadline))
         }
-        // The clock may have been set back.
+        // Never report an end before the start, even if the clock was set back.
         return max(end, min(allocation.started ?? allocation.claimed, latest))
     }
 }

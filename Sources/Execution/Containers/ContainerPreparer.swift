@@ -4,10 +4,10 @@ import Messaging
 import Model
 import Table
 
-/// Takes each claim from its grant until its container exists.
+/// Prepares each claim, from its grant until its container exists.
 ///
 /// A claim waits in turn for peers' checkpoint reports, for its image and trees, and for its
-/// victims to end. The supervisor owns the allocations, and passes in one at a time.
+/// victims to end. `ContainerSupervisor` owns the allocations, and passes in one at a time.
 struct ContainerPreparer: Sendable {
     /// The outcome of a preparation step.
     enum Result {
@@ -18,7 +18,7 @@ struct ContainerPreparer: Sendable {
     }
 
     private let mutation: NodeMutation?
-    /// How long a task waits for inputs that no node can get.
+    /// How long a task waits for inputs that cannot be fetched before it fails.
     private let inputsWait: Duration
     var devices: DevicePool
     private var waits = CreationWaits()
@@ -33,7 +33,7 @@ struct ContainerPreparer: Sendable {
 
     // MARK: Steps of one claim
 
-    /// The lock has granted the claim.
+    /// Starts preparing a claim that the lock has just granted.
     mutating func begin(
         _ allocation: inout Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> Result {
@@ -71,9 +71,11 @@ struct ContainerPreparer: Sendable {
         return .goesOn(fetch(for: &allocation, context))
     }
 
-    /// Releases the claim when a tree can't be fetched, until `inputsWait` has passed.
+    /// Handles a tree that can't be fetched, by releasing the claim so that the task is tried
+    /// again.
     ///
-    /// After that, a missing checkpoint falls back to an older one; any other tree fails the task.
+    /// Once the task has waited for `inputsWait`, a missing checkpoint falls back to an older one,
+    /// and any other missing tree fails the task.
     mutating func lacks(
         _ tree: BlobDigest, cause: String, _ allocation: inout Allocation,
         _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
@@ -108,7 +110,7 @@ struct ContainerPreparer: Sendable {
         {
             return allocation.awaitRoster()
         }
-        // Preempt only now, so that nothing is stopped for a task whose inputs can't be fetched.
+        // Preempt only after the inputs have arrived, so that a failed fetch stops no victim.
         guard allocation.claim.preemptions.isEmpty else {
             defer { allocation.claim.preemptions = [] }
             return room.begin(allocation.claim, grace: allocation.victimGrace, at: now)
@@ -178,7 +180,8 @@ struct ContainerPreparer: Sendable {
     /// An image or a tree can't be fetched; ends the waits for it, and returns their claims.
     mutating func failed(_ root: BlobRoot) -> [ContainerID] { waits.failed(root) }
 
-    /// Updates the devices; cancels the input waits of `users`, and returns those that waited.
+    /// Updates the node's devices, and stops the containers in `users` from waiting for their
+    /// inputs; returns those that were waiting.
     mutating func devicesChanged(_ offer: DeviceOffer, users: [ContainerID]) -> [ContainerID] {
         devices.replace(with: offer)
         return users.filter { waits.remove($0) }

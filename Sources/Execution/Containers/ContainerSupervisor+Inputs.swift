@@ -5,7 +5,7 @@ extension ContainerSupervisor {
     package enum Command {
         /// Run a task that the lock has granted.
         indirect case run(Claim)
-        /// Choose the claim's checkpoint, now that peers' reports are in the table.
+        /// Choose the checkpoint to resume from, now that the table has the peers' checkpoints.
         indirect case resume(ContainerID, CheckpointInquiries.Hearing)
         /// End a container, if this node runs it.
         case end(ContainerID, because: EndCause)
@@ -33,7 +33,7 @@ extension ContainerSupervisor {
         indirect case checkpointTaken(ContainerID, Checkpoint?)
         /// The outputs are stored, as far as possible; report the program's end.
         indirect case outputsStored(ContainerID, AttemptOutputs)
-        /// Stop waiting for the copy of one of an attempt's trees.
+        /// Stop waiting for one of an attempt's result trees to be copied to a peer.
         case outputCopied(ContainerID, BlobDigest)
         /// Forget an ended attempt: the lock has recorded its end.
         case settle(ContainerID)
@@ -47,11 +47,11 @@ extension ContainerSupervisor {
         case creationOverdue(ContainerID)
         /// The claim's victims should have ended by now.
         case roomOverdue(ContainerID)
-        /// The task has used up its run time.
+        /// The task has reached its timeout.
         case timedOut(ContainerID)
         /// The store should have stored the outputs by now.
         case storeOverdue(ContainerID)
-        /// The wait for the outputs to be copied has timed out, and delays the close no longer.
+        /// The wait for the outputs to be copied has timed out, so close the task anyway.
         case copyOverdue(ContainerID)
     }
 }

@@ -11,7 +11,7 @@ package import Table
 package struct ContainerSupervisor: Sendable {
     /// The timeout for creating a container, including queueing and unpacking its image.
     static let creationTimeMax: Duration = .seconds(600)
-    /// How long a task that must end waits for a container that is still being created.
+    /// How long stopping a task waits for a container that is still being created.
     static let abortTimeMax: Duration = .seconds(10)
 
     private let mutation: NodeMutation?
@@ -103,7 +103,7 @@ package struct ContainerSupervisor: Sendable {
         return []
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer; ignores one that is obsolete.
     mutating func expired(
         _ timer: Timer, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
@@ -117,7 +117,7 @@ package struct ContainerSupervisor: Sendable {
         }
     }
 
-    /// A task's record has changed, or is gone.
+    /// Handles a change to a task's record; `record` is `nil` if it was removed.
     package mutating func taskChanged(_ task: TaskID, _ record: TaskRecord?, at now: Instant) {
         preparer.inputs.update(task, record, at: now)
     }
@@ -133,7 +133,7 @@ package struct ContainerSupervisor: Sendable {
         preparer.failed(.image(image))
     }
 
-    /// Updates the devices; returns the device-using claims whose waits for inputs it canceled.
+    /// Updates the devices; stops device-using claims from waiting for inputs, and returns them.
     package mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
         preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
             + claims {
@@ -173,7 +173,7 @@ package struct ContainerSupervisor: Sendable {
     /// Deletes exited containers' layers after a write of the task table failed.
     package func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
 
-    /// Notes that a new session kept this claim; one already counted as lost will be released.
+    /// Records that a claim carried over to a new session; one already given up will be released.
     package mutating func claimKept(_ id: ContainerID) {
         endings.claimKept(id)
         if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
@@ -193,13 +193,13 @@ package struct ContainerSupervisor: Sendable {
             || allocations.values.contains { $0.endCause == .forfeited && !pauses.isFrozen($0) }
     }
 
-    /// Since when each paused container is frozen.
+    /// When each paused container was frozen.
     package var frozen: [ContainerID: Instant] { pauses.frozen }
 
     /// How many containers are stuck in creation.
     package var stuckCount: Int { stuck.count }
 
-    /// The resources that the stuck containers reserve.
+    /// The resources still reserved by containers whose creation timed out.
     package var stuckResources: Resources { stuck.values.reduce(.zero) { $0 + $1.spec.resources } }
 
     // MARK: Starting
@@ -258,7 +258,7 @@ package struct ContainerSupervisor: Sendable {
             allocation.isCreated, allocation.phase == .creating
         else { return [] }
         let id = allocation.id
-        // If the container must end, kill it without waiting for its row.
+        // If the container must end, kill it without waiting for the attempt's row to be on disk.
         if let cause = allocation.endCause { return id.kill(because: cause) }
         guard !allocation.awaitsRanks else { return [] }
         guard !table.isStoring(task) || table.isRefused(task) else { return [] }
@@ -372,7 +372,7 @@ package struct ContainerSupervisor: Sendable {
             reason = AttemptReason.creationTimedOut(after: allocation.creationTimeMax)
             actions.append(.warning(about: id.task, reason))
         }
-        // The task's own image or volume may be the cause, so keep claiming other tasks.
+        // This task's image or volume may be why creation hung, so keep claiming other tasks.
         return actions + vanished(allocation, reason, pausesNode: false, context, table, membership)
     }
 

@@ -71,7 +71,9 @@ struct CreationWaits: Sendable {
         return containers
     }
 
-    /// Requests the next missing trees; a request for a stored one would reply at once and recurse.
+    /// Requests the next missing trees.
+    ///
+    /// Stored trees are skipped, since their requests would be answered at once and recurse.
     private mutating func ask(_ id: ContainerID, _ wait: Wait, _ stored: TreeRetention) -> [Action]
     {
         var (wait, requests): (Wait, [Action]) = (wait, [])

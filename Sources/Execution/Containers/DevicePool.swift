@@ -29,7 +29,7 @@ package struct DevicePool: Sendable {
         free = devices.filter { !taken.contains($0) }
     }
 
-    /// Replaces the offered devices; containers keep theirs, even if renamed.
+    /// Replaces the node's device list; containers keep their assigned devices, even renamed ones.
     mutating func replace(with offer: DeviceOffer) {
         offered = Set(offer.devices)
         for (id, devices) in offer.held where held[id] != nil { held[id] = devices }
@@ -65,10 +65,10 @@ package struct DevicePool: Sendable {
         return true
     }
 
-    /// Frees the devices of a container that has no processes, and will get none.
+    /// Frees the devices of a container that has exited or will never start.
     mutating func release(_ id: ContainerID) {
         guard let devices = held.removeValue(forKey: id) else { return }
-        // An adopted container with an unreadable record may hold the same devices.
+        // Skip devices that are still held, as by an adopted container with an unreadable record.
         let taken = Set(held.values.joined())
         free += devices.filter { offered.contains($0) && !taken.contains($0) }
     }
@@ -81,7 +81,7 @@ package struct DevicePool: Sendable {
     /// How many unassigned GPUs are in use by outside programs.
     package var busyCount: Int { busy.isEmpty ? 0 : free.count(where: busy.contains) }
 
-    /// Every offered GPU, with its holder and latest reading.
+    /// Every GPU that the node offers, with the task that uses it and its latest reading.
     package var gpus: [GPUReading] {
         offered.filter { $0.resource == ResourceCounts.gpu }.sorted {
             ($0.name.count, $0) < ($1.name.count, $1)
@@ -109,15 +109,15 @@ extension ResourceCounts {
 package struct DeviceOffer: Sendable {
     /// The amount of each resource.
     package var counts: ResourceCounts
-    /// The devices of those resources that have any, one per unit of the resource's count.
+    /// The node's devices, one for each unit of a named resource that is backed by devices.
     package var devices: [Device]
-    /// The devices that containers already have, by their new names.
+    /// The devices already assigned to containers, under the names in the updated device list.
     var held: [ContainerID: [Device]]
 
     /// The node's labels, which may name the GPU model; `nil` if unchanged.
     package var labels: [String]?
 
-    /// Describes an offer.
+    /// Describes the named resources and devices that the node offers.
     package init(counts: ResourceCounts, devices: [Device], held: [ContainerID: [Device]]) {
         self.counts = counts
         self.devices = devices

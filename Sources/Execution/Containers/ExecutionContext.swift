@@ -10,7 +10,7 @@ package struct ExecutionContext {
     let isLeaseHeld: Bool
     /// Whether the node has no lease, and most of the lock's voters are unreachable.
     let isQuorumLost: Bool
-    /// The guard's last deadline for ending lease-bound containers.
+    /// The latest deadline given to the guard, when it kills containers that need the lease.
     let guardDeadline: Instant?
     /// How many load (pressure) reports the machine has sent; see `Stealer.release`.
     let pressureReports: Int
@@ -39,6 +39,6 @@ package struct ExecutionContext {
 
     var wallTime: WallTime { clock.time(at: now) }
 
-    /// Whether the guard's deadline is so near, or past, that it may have acted.
+    /// Whether the guard may have frozen or killed containers, as its deadline is near or past.
     var isGuardDue: Bool { guardDeadline.map { $0 <= now + PauseNews.lead } ?? false }
 }

@@ -10,7 +10,7 @@ struct InputWaits: Sendable {
     /// When this node first saw each task lack an input; at most one entry per record.
     private var since: [TaskID: Instant] = [:]
 
-    /// A task's record has changed, or is gone.
+    /// Handles a change to a task's record; `record` is `nil` if it was removed.
     mutating func update(_ task: TaskID, _ record: TaskRecord?, at now: Instant) {
         guard let record, record.outcome == nil, record.latestAttempt?.started == nil else {
             return since[task] = nil

@@ -4,9 +4,10 @@ package import Table
 
 /// Keeps the node's lock session open, and the guard's deadline in step with the lease.
 ///
-/// Both wait until every container without a lease has ended or is frozen. Otherwise a new session
-/// would release the claim of a running container, or a later guard deadline (there is one for all)
-/// would let it outlive its claim. A frozen one never thaws by itself.
+/// Opening a session and extending the deadline both wait until every container without a lease has
+/// ended or is frozen. Otherwise a new session would release a running container's claim, or a
+/// later deadline (shared by all containers) would let it outlive its claim. A frozen container
+/// never thaws by itself.
 package struct LeaseKeeper: Sendable {
     private let node: NodeID
     /// Whether the node wants a session, and opens one as soon as it may.
@@ -26,14 +27,14 @@ package struct LeaseKeeper: Sendable {
 
     // MARK: Events
 
-    /// The node has no usable session; `openSessionIfSafe` asks for one.
+    /// Records that the node needs a new lock session, which `openSessionIfSafe` then requests.
     package mutating func requireSession() { needsSession = true }
 
-    /// Requests the required session, unless a container without a lease may still be alive.
+    /// Requests a lock session if one is needed, unless a container without a lease may still run.
     ///
-    /// The session keeps all claims not yet given up, and those whose attempts ended here, even
-    /// before a restart. If the lock missed such an outcome, it would rerun the task or mark it
-    /// lost.
+    /// The new session takes over all claims not yet given up, and those whose attempts ended here,
+    /// even before a restart. Otherwise a lock that missed an attempt's outcome would rerun the
+    /// task or mark it lost.
     package mutating func openSessionIfSafe(
         _ supervisor: ContainerSupervisor, _ table: TaskTable
     ) -> [Action] {
@@ -104,7 +105,7 @@ package struct LeaseKeeper: Sendable {
     /// deadline.
     package var allowsClaims: Bool { !needsSession && pendingDeadline == nil }
 
-    /// The row that marks this node's attempt as lost, for a task without an allocation.
+    /// The row that marks this node's attempt as lost, for a task that is not in fact running here.
     ///
     /// That happens after a reboot, if the container never existed, or if the disk lost the
     /// attempt.
@@ -119,7 +120,7 @@ package struct LeaseKeeper: Sendable {
         return row
     }
 
-    /// Closes or releases a claim that a new session kept, but that has no allocation.
+    /// Closes or releases a claim that carried over to a new session but has no container here.
     ///
     /// Any result that its attempt has reported is preserved.
     package static func giveBack(_ id: ContainerID, _ record: TaskRecord?) -> LockEvent {

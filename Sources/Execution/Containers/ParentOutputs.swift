@@ -5,15 +5,15 @@ package import Table
 package struct ParentOutputs {
     /// Why a task can't get all of its parents' outputs.
     package enum Failure: Error {
-        /// This node does not know a parent's result at the moment.
+        /// A parent's result is not currently known to this node.
         case unknown(String)
         /// A parent's outputs were not stored or are not kept, so no node will ever have them.
         case unstored(String)
     }
 
-    /// What the runner unpacks, in the order of the dependencies.
+    /// The parents' outputs that the runner unpacks, in the order of the dependencies.
     package private(set) var imports: [ImportedFiles] = []
-    /// How long unpacking the imports may take.
+    /// How long unpacking the parent tasks' outputs may take.
     private(set) var unpackTime = Duration.zero
     /// A warning that lists the parent's ranks whose outputs are omitted; empty if none are.
     private(set) var notice = ""
@@ -32,7 +32,7 @@ package struct ParentOutputs {
                 imported.ancestors = parent.spec.dependencies.filter { $0.upload != nil }.map(
                     \.parent)
             }
-            // Slurm jobs always inherit deletions, since they expect one shared folder.
+            // Slurm jobs always inherit a parent's file deletions: they expect one shared folder.
             if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {
                 imported.deletions = ImportedDeletions(patterns: parent.spec.files?.downloads ?? [])
                 imported.deletions?.isSubmitter = spec.submittingTask == parent.id
@@ -58,7 +58,8 @@ package struct ParentOutputs {
         }
     }
 
-    /// The trees that a task imports from its parents, except arrays, whose trees are scattered.
+    /// The output trees that a task imports from its parents, skipping parents that are arrays,
+    /// whose outputs are spread over many nodes.
     package static func ofSingleTasks(for spec: TaskSpec, _ table: TaskTable) -> [FileTree] {
         spec.dependencies.filter { $0.upload != nil }.compactMap {
             table.record($0.parent)?.outcome?.reason.outputs.files
@@ -99,7 +100,7 @@ package struct ParentOutputs {
         return parts
     }
 
-    /// The files of an earlier array that the parent retries; throws if any are missing.
+    /// The output files of an array of which the parent task is a retry; throws if any are missing.
     private mutating func files(
         of earlier: RetriedArray, _ table: TaskTable, for imported: inout ImportedFiles
     ) throws(Failure) -> [ChunkFiles] {

@@ -4,13 +4,13 @@ import Table
 
 /// Freezes containers when the lease ends, and thaws them when the lock allows it.
 struct PauseKeeper: Sendable {
-    /// Since when each paused container is frozen.
+    /// When each paused container was frozen.
     private(set) var frozen: [ContainerID: Instant] = [:]
     private let mutation: NodeMutation?
 
     init(mutation: NodeMutation?) { self.mutation = mutation }
 
-    /// Forfeits or pauses containers at once, without waiting for the guard's deadline.
+    /// When the lease ends, kills or pauses containers without waiting for the guard's deadline.
     func leaseEnded(for allocations: [Allocation]) -> [Action] {
         allocations.filter(\.isLeaseBound).map { .supervisor(.forfeit($0.id)) }
             + allocations.filter { $0.pauses && ($0.phase == .starting || $0.phase == .running) }

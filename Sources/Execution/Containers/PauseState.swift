@@ -6,7 +6,7 @@ package struct PauseState: Sendable {
     /// program's own timeouts fire, and its connections may be gone.
     static let aftermath: Duration = .seconds(60)
 
-    /// Since when the container is frozen; `nil` while it runs.
+    /// When the container was frozen; `nil` while it runs.
     package private(set) var since: Instant?
     /// Whether the runner has yet to answer a `resume`.
     private(set) var isResuming = false
@@ -15,7 +15,7 @@ package struct PauseState: Sendable {
     /// When a user's terminating signal last arrived; a frozen program gets it at the thaw.
     private var interrupted: WallTime?
     private var isInterruptPending = false
-    /// SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM.
+    /// The signals that count as terminating: SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM.
     private static let interrupts: Set<Int32> = [1, 2, 3, 9, 15]
 
     init(resumed: WallTime? = nil) { self.resumed = resumed }
@@ -42,7 +42,7 @@ package struct PauseState: Sendable {
         (interrupted, isInterruptPending) = (now, since != nil)
     }
 
-    /// Whether an end at this time was caused by a user's signal rather than a pause.
+    /// Whether a program's exit at `time` is attributed to a user's signal rather than to a pause.
     package func wasInterrupted(before time: WallTime?) -> Bool {
         guard let interrupted else { return false }
         return time.map { $0 - interrupted < Self.aftermath } ?? true

@@ -2,7 +2,7 @@ package import Model
 
 /// One container that is stopped so that another task can start.
 package struct Preemption: Hashable, Sendable {
-    /// Why the waiting task comes first; the raw values are a metric's labels.
+    /// Why the preemptor takes precedence over its victim; the raw values are metric labels.
     package enum Ground: String, CaseIterable, Sendable {
         /// The preemptor has a higher priority.
         case priority

@@ -25,13 +25,13 @@ struct RoomWaits: Sendable {
     /// A container's victims have ended.
     mutating func endWait(of id: ContainerID) { waits[id] = nil }
 
-    /// Removes a container both as a waiter and as a possible victim.
+    /// Forgets a container, both as a waiting preemptor and as a possible victim.
     mutating func forget(_ id: ContainerID) {
         stoppable.remove(id)
         waits[id] = nil
     }
 
-    /// The containers that wait, in order.
+    /// The containers that wait for their victims to exit, sorted by ID.
     var waiting: [ContainerID] { waits.keys.sorted() }
 
     /// The victims that a container waits for; `nil` if it does not wait.

@@ -7,7 +7,7 @@ package enum AttemptStage: String, Hashable, Sendable, CaseIterable {
     case queue
     /// From the request for a claim to the lock's grant.
     case claim
-    /// From the grant to the program's start, with fetching its image and inputs.
+    /// From the claim's grant to the program's start, including the image and input fetches.
     case start
     /// From the program's start to its end.
     case run

@@ -29,9 +29,9 @@ struct LogCopier: Sendable {
         var phase: Phase
         /// The position that each replica has acknowledged.
         var kept: [NodeID: LogCursor] = [:]
-        /// Consecutive tries that had no target or no acknowledgement.
+        /// Consecutive tries to copy the log that found no peer or got no acknowledgement.
         var failures = 0
-        /// The pause after the excerpt in flight.
+        /// How long to pause after the log excerpt that is being sent.
         var pauseLength = LogCopier.interval
     }
 
@@ -46,7 +46,7 @@ struct LogCopier: Sendable {
     static let bytesPerSecond = 1 << 20
     /// How many bytes of output may be sent at once after a quiet time.
     static let burstBytes = 4 << 20
-    /// The minimum pause between a log's excerpts; large ones pause longer, for fairness.
+    /// The minimum pause between sending a log's excerpts; larger ones wait longer, for fairness.
     static let interval: Duration = .seconds(1)
     /// The maximum pause between a log's excerpts.
     static let pauseMax: Duration = .seconds(10)
@@ -54,9 +54,9 @@ struct LogCopier: Sendable {
     static let answerTime: Duration = .seconds(3)
     /// After this many failures in a row, copying a log stops until it is re-added or peers change.
     static let failuresMax = 8
-    /// The most given-up logs that are remembered.
+    /// How many logs are remembered for a retry after their copying was abandoned.
     static let givenUpMax = 4_096
-    /// How many given-up logs are resumed at once.
+    /// How many logs whose copying was abandoned are retried at once.
     static let resumedMax = 256
 
     init(at now: Instant) {
@@ -76,7 +76,7 @@ struct LogCopier: Sendable {
         return true
     }
 
-    /// Resumes logs that were given up, including those of ended programs.
+    /// Resumes copying the logs for which it was abandoned, including those of ended programs.
     ///
     /// - Returns: The resumed logs; more may be left for the next call.
     mutating func resume(at now: Instant) -> [ContainerID] {
@@ -186,7 +186,7 @@ private struct Allowance: Sendable {
 
     init(at now: Instant) { at = now }
 
-    /// When something may be sent again; `nil` when it may be now.
+    /// When the bandwidth limit next allows a send; `nil` if it does now.
     mutating func ready(at now: Instant) -> Instant? {
         let rate = Double(LogCopier.bytesPerSecond)
         left = min(Double(LogCopier.burstBytes), left + max((now - at).seconds, 0) * rate)

@@ -10,7 +10,7 @@ struct LogRead: Sendable {
     /// The node that ran the attempt, and has the original log.
     let holder: NodeID
     let start: LogStart
-    /// Whether the holder has answered that it has no such log.
+    /// Whether the node that ran the attempt has answered that it no longer has the log.
     var isOriginalGone = false
     /// The chunk that the attempt belongs to, whose row may be gone.
     var chunk: ChunkID?
@@ -34,7 +34,7 @@ struct LogRead: Sendable {
         record(table)?.outputs(of: container.token).log?.digest
     }
 
-    /// The reply when the original was read; the chunk is `nil` when there is no such log.
+    /// The reply for a read of the original log, not a copy; `chunk` is `nil` if there is no log.
     func reply(original chunk: LogChunk?, _ table: TaskTable) -> NodeReply {
         if let chunk { return .log(chunk, attempt: container.token) }
         if record(table)?.isLogEmpty(of: container.token) == true {

@@ -38,7 +38,7 @@ package struct LogService: Sendable {
     private static let copiesAskedMax = 4
     /// How long one read for the copier waits for output.
     private static let copyWait: Duration = .seconds(30)
-    /// The delay between logs whose replication resumes, since each one scans all nodes.
+    /// The spacing between logs when their replication resumes, since each restart scans all nodes.
     private static let resumeInterval: Duration = .milliseconds(10)
 
     private let node: NodeID
@@ -117,8 +117,8 @@ package struct LogService: Sendable {
         case .logAnswer(let id, let chunk):
             return answered(id, chunk, by: peer, table, membership, &counter, at: now)
         case .logCopy(let container, let chunk):
-            // Accept only a node's own logs. If the attempt's row has not arrived yet, the sender
-            // will retry.
+            // Accept a log copy only from the node that ran the attempt. If the attempt's row has
+            // not arrived yet, the sender will retry.
             guard table.attempt(container)?.node == peer else {
                 return [.drop("copy of an unknown log")]
             }
@@ -134,7 +134,7 @@ package struct LogService: Sendable {
         }
     }
 
-    /// A local log or copy was read; the chunk is `nil` when there is none.
+    /// Handles a finished read of a local log or log copy; `chunk` is `nil` if it does not exist.
     package mutating func readLocally(
         _ id: LogReadID, _ chunk: LogChunk?, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
@@ -158,7 +158,7 @@ package struct LogService: Sendable {
         }
     }
 
-    /// Acts on a deadline, if it still matters.
+    /// Handles an expired timer; ignores one that is obsolete.
     mutating func expired(
         _ timer: Timer, _ table: TaskTable, _ membership: Membership,
         _ counter: inout QueryCounter, at now: Instant
@@ -211,7 +211,7 @@ package struct LogService: Sendable {
         return resumed + running.flatMap { replicate($0, at: now) }
     }
 
-    /// A task's record has changed.
+    /// Handles a change to a task's record.
     package mutating func taskChanged(_ record: TaskRecord) { unstored.update(record) }
 
     /// Deletes the logs of a collected task, and any copies that this node keeps of them.
@@ -331,7 +331,10 @@ package struct LogService: Sendable {
         Array(ranked(for: task, except: node, membership).prefix(copyCount))
     }
 
-    /// The reachable members in the order of a hash on which all nodes agree.
+    /// The reachable nodes except `holder`, in the order in which they get copies of the task's
+    /// log.
+    ///
+    /// The order comes from a hash, so all nodes agree on it.
     private func ranked(for task: TaskID, except holder: NodeID, _ membership: Membership)
         -> [NodeID]
     {

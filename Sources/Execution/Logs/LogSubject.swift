@@ -8,7 +8,7 @@ package enum LogSubject {
     /// A chunk, which has a row only from its claim until shortly after its end.
     case chunk(ChunkID)
 
-    /// The subject's record, synthesized if it has no row, and whether it has ended for good.
+    /// The record of the task or chunk (synthesized if it has no row), and whether it has finished.
     func record(in table: TaskTable) throws(Refusal) -> (TaskRecord, hasEnded: Bool) {
         switch self {
         case .task(let task):

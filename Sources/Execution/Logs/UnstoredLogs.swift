@@ -12,14 +12,14 @@ struct UnstoredLogs: Sendable {
     private var rows: [TaskID: (array: TaskID, token: FencingToken)] = [:]
     private var kept: [TaskID: [ContainerID]] = [:]
 
-    /// A record has changed.
+    /// Handles a change to a task's record.
     mutating func update(_ record: TaskRecord) {
         guard let array = record.spec.chunk?.array, let row = record.latestAttempt else { return }
         let isSafe = record.outputs(of: row.token).log != nil || record.isLogEmpty(of: row.token)
         rows[record.id] = isSafe ? nil : (array, row.token)
     }
 
-    /// A record was collected; returns the logs that are no longer needed.
+    /// Handles the collection of a task's record; returns the logs that are no longer needed.
     mutating func collected(
         _ task: TaskID, attempts: [FencingToken], _ table: TaskTable
     ) -> [ContainerID] {

@@ -140,7 +140,7 @@ extension ArrayLog {
     /// Buffers frames, or plain output, for one write.
     fileprivate struct Output {
         let isFramed: Bool
-        /// Why a chunk's log could not be read, if so.
+        /// Why a chunk's log could not be read; `nil` if no read failed.
         var failure: Refusal?
         var retries = LogRetries()
         /// How much output was added since the last write.
@@ -167,7 +167,8 @@ extension ArrayLog {
             if isFramed || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
         }
 
-        /// Flushes the output; if a log was missing and the reply has no frames to say so, throws.
+        /// Flushes the output; throws if a log was missing and the reply is plain bytes, which
+        /// cannot carry an error.
         mutating func finish(_ write: Response.Write) async throws {
             try await flush(write)
             if !isFramed, let failure { throw failure }

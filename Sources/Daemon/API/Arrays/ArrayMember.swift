@@ -6,14 +6,14 @@ import Model
 struct ArrayMember: Hashable, Sendable {
     let chunk: ChunkID
     let index: UInt32
-    /// The position in the chunk, from 0.
+    /// The array member's position in its chunk, from 0.
     let position: Int
-    /// The number of members in the chunk.
+    /// The number of array members in the chunk.
     let chunkSize: Int
 
     /// Whether other array members run in the same container.
     var sharesChunk: Bool { chunkSize > 1 }
-    /// The member's user-facing ID.
+    /// The array member's user-facing ID.
     var name: MemberID { MemberID(array: "\(chunk.array)", index: index) }
 
     /// The array member's status in the form of a task's; it keeps the chunk's ID.
@@ -28,7 +28,7 @@ struct ArrayMember: Hashable, Sendable {
         } else {
             applyProgress(trace, to: &status)
         }
-        // Keep the chunk's attempts, but show the member's outcome in the newest one.
+        // Keep the chunk's attempts, but show the array member's outcome in the newest attempt.
         if status.state.isTerminal, var attempt = status.attempts.popLast() {
             (attempt.exit, attempt.reason) = (status.exit, status.reason)
             (attempt.started, attempt.ended) = (status.started ?? attempt.started, status.ended)
@@ -93,7 +93,7 @@ struct ArrayMember: Hashable, Sendable {
 }
 
 extension ArrayMember {
-    /// Finds a member; `nil` if the array has no such index.
+    /// Finds an array member; `nil` if the array has no such index.
     init?(_ index: UInt32, of id: TaskID, _ array: ArraySpec) {
         guard let place = array.indices.position(of: index) else { return nil }
         let (number, position) = place.quotientAndRemainder(dividingBy: array.chunkSize)
@@ -107,9 +107,9 @@ extension ArrayMember {
 enum MemberTrace: Hashable, Sendable {
     /// The log is empty, or cannot be read.
     case unknown
-    /// The chunk's log has not reached this array member yet.
+    /// The chunk's log does not yet show this array member's start.
     case notStarted
-    /// This array member is the last to start in the log; the value is its start time, if read.
+    /// This array member is the latest that the log shows as started, with its start time if read.
     case running(WallTime?)
     /// A later array member has started, but this one's exit record was not read from the log.
     case passed

@@ -5,7 +5,7 @@ import Model
 /// An array and its ended chunks at one moment.
 struct ArrayResults: Sendable {
     let status: TaskStatus
-    /// The chunks whose results this node has, ascending; none is ever removed.
+    /// The numbers of the chunks whose results this node has, ascending; the set only grows.
     let ended: [ClosedRange<Int>]
     /// The failed or lost array members; `nil` until the array has ended and all results are here.
     private let finalFailures: MemberIndices?

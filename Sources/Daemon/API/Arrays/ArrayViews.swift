@@ -13,7 +13,7 @@ extension TaskView {
         return view
     }
 
-    /// The view of an array, with the members that failed or were lost.
+    /// A copy of this array's view that lists the indices of its failed or lost members.
     func naming(failures: MemberIndices) -> TaskView {
         var view = self
         view.array?.failedIndices = failures.isEmpty ? nil : failures.description

@@ -12,9 +12,10 @@ struct ChunkController: Sendable {
         (self.driver, self.finder) = (driver, finder)
     }
 
-    /// Streams each ended chunk once, the progress, and the final state.
+    /// Streams an array's ended chunks (each once), its progress, and its final state.
     ///
-    /// Each round sends the chunks that ended since the last, so a slow reader needs no queue.
+    /// Each pass sends all chunks that ended since the previous pass, so a slow reader needs no
+    /// queue.
     func list(_ context: APIContext) async throws -> Response {
         let array = try await finder.array(of: context, for: "chunks")
         let follows = try context.query.flag("follow")

@@ -46,7 +46,8 @@ struct ChunkPage {
 
     /// Converts the log's next excerpt, which was read from `start`, to frames.
     mutating func frames(of excerpt: LogChunk, from start: LogStart) -> [LogFrame] {
-        // Check for gaps only in a one-member chunk: larger chunks record gaps in their log.
+        // Check for log gaps only if the chunk has one array member: larger chunks' logs record
+        // their own gaps.
         if log == nil, excerpt.hasGap(after: start) { noteGap(LogPage.gapNotice, at: 0) }
         for event in Self.events(excerpt.entries, &log) {
             switch event {
@@ -65,7 +66,7 @@ struct ChunkPage {
         return take()
     }
 
-    /// The last frames; `failure` says why the rest of the log could not be read.
+    /// The chunk's final frames; `failure` says why the rest of its log could not be read.
     mutating func finish(failure: String?) -> [LogFrame] {
         if let failure {
             let notice = "the output of indices \(chunk.indices) is incomplete: \(failure)"

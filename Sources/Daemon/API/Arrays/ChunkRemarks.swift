@@ -1,7 +1,7 @@
 import ControlAPI
 import Model
 
-/// Merges the remarks of an array's chunks into one per cause, which lists the first few affected.
+/// Merges the remarks of an array's chunks into one per cause, naming the first few chunks.
 struct ChunkRemarks {
     private struct Tally {
         let first: OutputRemark

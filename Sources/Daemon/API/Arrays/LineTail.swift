@@ -1,6 +1,7 @@
 import Model
 
-/// Selects an array member's last lines unbuffered: pass one counts, pass two skips the rest.
+/// Selects an array member's last log lines without buffering, in two passes: the first counts the
+/// lines, and the second skips the earlier ones.
 struct LineTail: Sendable {
     private let wantedCount: Int
     /// The stream whose lines count; `nil` for both.

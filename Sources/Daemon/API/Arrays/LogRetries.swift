@@ -9,7 +9,7 @@ struct LogRetries {
     private var end: Instant?
     private var count = 0
 
-    /// The retry limit while all nodes are up, when reads fail only until connections recover.
+    /// The retry limit for log reads while all nodes are up, so that failures should be brief.
     private static let settledCountMax = 4
     private static let pause: Duration = .milliseconds(250)
 

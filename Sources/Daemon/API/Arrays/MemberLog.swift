@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Filters the log of a multi-member chunk down to one member's output.
+/// Filters a chunk's log down to the output of one of its array members.
 struct MemberLog: Sendable {
     private let member: ArrayMember
     private let source: LogSource
@@ -10,7 +10,7 @@ struct MemberLog: Sendable {
     private var tail: LineTail?
     /// Where a request without `follow` stops: the log's end when the request began.
     private var limit: AttemptCursor?
-    /// Whether the next read resumes from a cursor inside the member's output.
+    /// Whether the next read resumes from a cursor inside the array member's output.
     private var isResuming = true
 
     init(_ member: ArrayMember, _ source: LogSource, _ query: LogQuery) {
@@ -64,7 +64,7 @@ struct MemberLog: Sendable {
         }
     }
 
-    /// Filters a read to the member's output, and ends the log when the member ends.
+    /// Filters a read of a chunk's log to one array member's output, ending when that member ends.
     private mutating func narrow(_ whole: LogLook) async throws -> LogLook {
         let wasResuming = isResuming
         isResuming = false
@@ -74,12 +74,12 @@ struct MemberLog: Sendable {
             tail?.lines(of: $0) ?? [$0]
         }
         let trace = MemberTrace(of: member.position, in: log)
-        // A gap in other array members' output does not count for this one.
+        // Report a gap only if it may affect this array member's output, not just its neighbours'.
         let isCut = whole.hasGap && !whole.isGapCertain && log.ends[member.position] == nil
         for case .missing(member.position, let size) in events { look.missingBytes += size }
         look.isGapCertain = look.missingBytes > 0 || wasResuming && whole.isGapCertain
         look.hasGap = look.isGapCertain || isCut
-        // End the stream with the array member, unless the cursor has moved to a newer attempt.
+        // End the stream when the array member ends, unless the cursor moved to a newer attempt.
         if case .ended = trace, whole.cursor.place != .beginning {
             look.chunk.isEnd = true
             if query.number == nil, look.end == nil {
@@ -103,7 +103,7 @@ struct MemberLog: Sendable {
 }
 
 extension ArrayMember {
-    /// The member's status, refined from its chunk's log; the log's tail usually suffices.
+    /// The array member's status, refined from its chunk's log; the log's tail usually suffices.
     func status(in task: TaskStatus, _ driver: NodeDriver) async -> TaskStatus {
         guard sharesChunk, task.started != nil else { return status(in: task, trace: .unknown) }
         let source = LogSource(driver: driver, task: task.id, chunk: chunk)

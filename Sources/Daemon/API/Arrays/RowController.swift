@@ -122,7 +122,7 @@ struct RowController: Sendable {
                 chunk: id, index: chunk.indices[position], position: position, chunkSize: count)
             let trace = MemberTrace(of: position, in: log, started: started)
             var row = RowView(member.status(in: status, trace: trace))
-            // Omit the run time if the log lacks this array member's: it would be the chunk's.
+            // Without this array member's times in the log, the run time is the chunk's; omit it.
             if !trace.isCertain { row.seconds = nil }
             (row.index, row.lastLine, row.logError) = (member.index, lines[position].text, failure)
             return row

@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// The cluster as a whole: its health, usage, join tokens, key and lock, and this node's departure.
+/// Serves cluster health, usage, join tokens, key rotation, lock recovery and leaving.
 struct ClusterController: Sendable {
     private let driver: NodeDriver
 

@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// The limits of submitters.
+/// Serves the API routes for submitters' resource limits.
 struct LimitController: Sendable {
     private let driver: NodeDriver
     private let tokens: APITokenService

@@ -9,7 +9,7 @@ struct NodeController: Sendable {
 
     /// The shortest accepted prefix of a node ID.
     private static let nodePrefixSizeMin = 4
-    /// The most polls for gossip to show a node's new drain state before the API replies.
+    /// The most times the API polls gossip for a node's new drain state before it replies.
     private static let gossipLooksMax = 80
     private static let gossipLookInterval: Duration = .milliseconds(25)
 
@@ -72,7 +72,7 @@ struct NodeController: Sendable {
         return nodes.filter { "\($0.id)".hasPrefix(wanted.lowercased()) }
     }
 
-    /// Resolves a unique node; `prefersMember` skips a departed node whose name was reused.
+    /// Finds a node by name or ID prefix; `prefersMember` skips departed nodes of the same name.
     func node(_ wanted: String, prefersMember: Bool = false) async throws -> NodeStatus {
         var found = Self.find(wanted, among: try await nodes())
         if prefersMember, found.contains(where: { $0.name == wanted && $0.state != .left }) {

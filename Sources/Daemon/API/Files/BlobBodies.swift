@@ -22,12 +22,12 @@ final class BlobBodies: Sendable {
     static let uploadsWaitingMax = 48
     /// The most downloads that may wait for a transfer slot.
     static let downloadsWaitingMax = 1_024
-    /// How long a request waits for a slot.
+    /// How long an upload or download waits for a transfer slot.
     static let waitMax: Duration = .seconds(30)
     /// The size of one read from a socket, or one write: about what the kernel buffers for it.
     private static let pieceSizeBytes = 256 << 10
 
-    /// Sets up the slots; a stalled transfer is closed after one to two times `stallMax`.
+    /// Sets up the transfer slots; a stalled transfer is closed after 1 to 2 × `stallMax`.
     init(stallMax: TimeAmount = .seconds(20)) {
         self.stallMax = stallMax
         let busy = Refusal(.overloaded, "this node is busy with other file transfers; try again")
@@ -94,7 +94,7 @@ final class BlobBodies: Sendable {
             var unread = blobs[...]
             var reads: [Task<(bytes: [UInt8], slot: TransferSlots.Slot), Never>] = []
             for blob in blobs {
-                // Wait for a slot only when holding none, to avoid deadlock.
+                // Wait for a transfer slot only when holding none, to avoid deadlock.
                 while reads.count < Self.readsAheadMax, let next = unread.first,
                     let slot = reads.isEmpty ? try await downloads.take() : downloads.takeIfFree()
                 {
@@ -131,14 +131,14 @@ final class BlobBodies: Sendable {
     ) async throws {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // Writes return once queued, so write small pieces to hold the slot until all is sent.
+        // Writes return once queued, so small pieces keep the transfer slot held until all is sent.
         for begin in stride(from: bytes.startIndex, to: bytes.endIndex, by: Self.pieceSizeBytes) {
             try await writer.write(ByteBuffer(bytes: bytes[begin...].prefix(Self.pieceSizeBytes)))
             watchdog.advance()
         }
     }
 
-    /// Waits for a slot, and leaves the body in the kernel's buffers meanwhile.
+    /// Waits for a transfer slot, leaving the request body in the kernel's buffers meanwhile.
     private func uploadSlot(
         for connection: (any NIOCore.Channel)?
     ) async throws -> TransferSlots.Slot {
@@ -154,7 +154,7 @@ final class BlobBodies: Sendable {
     ) async throws -> [UInt8] {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // Use large reads only while holding a slot: each connection buffers several.
+        // Use large socket reads only while holding a transfer slot: a connection buffers several.
         connection?.set(
             .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.pieceSizeBytes))
         defer {

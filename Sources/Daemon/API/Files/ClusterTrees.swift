@@ -23,7 +23,7 @@ struct ClusterTrees: Sendable {
         do throws(BlobError) {
             return try await driver.blobs.store.get(digest, of: tree)
         } catch {
-            // This node has the whole tree but not the blob, so no peer has it either.
+            // This node has the whole tree, so a missing blob is not part of it: do not ask peers.
             if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
                 throw Refusal(error)
             }

@@ -32,7 +32,7 @@ struct DataController: Sendable {
         }.get()
         var plan = DataPlanView(copies: 1, current: current?.tree.digest.short, notices: [])
         guard let sizeBytes = body.sizeBytes else {
-            // All users may read the current version, so the next one may reuse its blobs.
+            // All users may read a data set's current version, so let the caller reuse its blobs.
             if let current {
                 try? await access.grantBlobs(of: current.tree.digest, to: context.caller)
             }

@@ -5,7 +5,7 @@ import Model
 struct DataRoom {
     private typealias Store = (name: String, roomBytes: UInt64)
 
-    /// The node that takes the upload.
+    /// The blob store of the node that receives the upload.
     private let own: Store
     /// The other nodes that answered, the one with most room first.
     private let others: [Store]

@@ -14,9 +14,9 @@ struct FileController: Sendable {
     private let access: FileAccess
     private let bodies: BlobBodies
 
-    /// How often the progress of a copy is written.
+    /// How often the progress of copying a tree is sent to the client.
     private static let copyProgressInterval: Duration = .milliseconds(250)
-    /// The valid numbers of entries in one reply.
+    /// The allowed range for the number of folder entries in one reply.
     private static let entryCounts = 1...1_000
 
     init(

@@ -23,9 +23,9 @@ final class TreeRelay: Sendable {
 
     /// How many trees' sources are remembered.
     static let treesMax = 2_048
-    /// How long a source is remembered after it served a blob.
+    /// How long a peer is remembered as a tree's source after it served a blob.
     private static let lifetime: Duration = .seconds(30)
-    /// The most searches for a tree's nodes per read; a search finds only the first to reply.
+    /// The most searches per read for a node with the tree; each finds only the first to reply.
     private static let searchesMax = 3
 
     init(locate: @escaping Locate, read: @escaping Read) {

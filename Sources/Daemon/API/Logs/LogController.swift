@@ -71,7 +71,7 @@ struct LogController: Sendable {
     ) async throws {
         var page = LogPage(query: query, isFramed: isFramed, member: member)
         var last = first
-        // The log's end, where to stop; it is looked up only if a second read still has output.
+        // Where to stop if not following: the log's end, found only if a second read has output.
         var end: AttemptCursor?
         while true {
             let buffer = try page.buffer(of: last)

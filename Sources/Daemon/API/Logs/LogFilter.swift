@@ -4,13 +4,13 @@ import Model
 
 /// Which part of a log a request wants.
 struct LogFilter: Equatable {
-    /// One stream alone; `nil` for both.
+    /// The only stream to include; `nil` includes both standard output and standard error.
     var stream: LogStream?
-    /// Excludes older entries.
+    /// Log entries written before this time are excluded.
     var since: WallTime?
-    /// Excludes newer entries.
+    /// Log entries written after this time are excluded.
     var until: WallTime?
-    /// Whether lines are shortened as by `BriefLine`.
+    /// Whether very long lines are cut down to their start and end; see `BriefLine`.
     var isBrief = false
 
     /// The matching entries, and whether any entry was past `until`.
@@ -42,7 +42,7 @@ struct LogQuery {
     /// The number of the only attempt to read; `nil` for the newest and any later ones.
     var number: Int?
 
-    /// Parses a log request; `readsCursor` is off for arrays and ranks, which parse their own.
+    /// Parses a log request; arrays and ranks unset `readsCursor` and parse their own cursors.
     init(_ parameters: Parameters, readsCursor: Bool = true) throws {
         follows = try parameters.flag("follow")
         hasTimes = try parameters.flag("timestamps")

@@ -41,7 +41,7 @@ struct LogPage {
         if !query.follows, case .lastLines(let count, _) = query.start { linesLeft = Int(count) }
     }
 
-    /// Encodes one read for the reply.
+    /// Encodes the result of one log read as bytes of the HTTP reply.
     mutating func buffer(of look: LogLook) throws -> ByteBuffer {
         let (look, wasCut) = withoutLaterLines(look)
         let (entries, isNewer) = query.filter.apply(to: look.chunk.entries)

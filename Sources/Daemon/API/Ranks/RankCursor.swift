@@ -15,7 +15,7 @@ struct RankCursor: Equatable {
 }
 
 extension RankCursor {
-    /// Parses the output of `text`.
+    /// Parses a cursor from its text form.
     init?(_ text: String, rankCount: Int) {
         let parts = text.split(separator: "_", omittingEmptySubsequences: false)
         guard parts.count == rankCount + 1, let token = AttemptCursor("\(parts[0])-0-0")?.attempt

@@ -144,7 +144,7 @@ struct RankLog: Sendable {
         if plainLines == nil || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
     }
 
-    /// Sends the last frame; after a failed read, aborts a plain-text reply, which can't warn.
+    /// Sends the last frame; if a read failed, aborts a plain-text reply, which can't carry errors.
     private mutating func finish(with last: LogFrame, _ write: Response.Write) async throws {
         try await send([last], write)
         if plainLines != nil, let failure { throw failure }

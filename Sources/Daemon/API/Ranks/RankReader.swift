@@ -23,7 +23,7 @@ struct RankReader: Sendable {
     private var overSince: Instant?
     private var isCopyTold = false
 
-    /// The pause before a rank that has not started, or whose node is away, is asked again.
+    /// The retry delay for reading a rank's log, if it has not started or its node is unreachable.
     private static let retryInterval: Duration = .milliseconds(200)
     /// How long to wait for the output of an ended rank whose node is unreachable.
     private static let absenceMax: Duration = .seconds(20)
@@ -70,7 +70,8 @@ struct RankReader: Sendable {
         let (entries, isPast) = query.filter.apply(to: chunk.entries)
         // The end of a log's copy may not be final: the rank's daemon may be restarting.
         let isStalled = chunk.entries.isEmpty && (found == nil || chunk.isCopy)
-        // If the rank's node reported an exit, it should be reachable soon, so wait for it.
+        // The log's copy is truncated but the rank's node reported an exit, so wait: that node
+        // should soon be reachable.
         let patience = chunk.isCut ? LogSource.returnTimeMax : .zero
         let isGivenUp = isStalled && overSince.map { NodeDriver.now - $0 >= patience } == true
         isDone =

@@ -8,7 +8,8 @@ extension Checkpoint {
 }
 
 extension TaskStatus {
-    /// The checkpoints that a user can choose: the newest two, and those that restarts skip.
+    /// The checkpoints that a user can choose: the newest two, plus any that attempts do not resume
+    /// from automatically.
     var keptCheckpoints: [Checkpoint] {
         [checkpoint, previousCheckpoint].compactMap { $0 } + setAside.map(\.checkpoint)
     }
@@ -52,7 +53,8 @@ extension CheckpointView {
 }
 
 extension CheckpointWarningView {
-    /// The task's checkpoint warning; `nil` if none, or if a complete task only emptied its folder.
+    /// The task's checkpoint warning; `nil` if there is none, or if the task completed and the
+    /// warning is only that its checkpoint folder is now empty.
     init?(of task: TaskStatus) {
         guard let failure = task.checkpointWarning else { return nil }
         if failure.cause == .empty, task.state == .complete, task.checkpoint != nil { return nil }

@@ -104,7 +104,8 @@ struct ExecController: Sendable {
                 continue
             }
             let (lines, next) = try encode(answer)
-            // While the write blocks, keep the session alive by rereading the same offset.
+            // While the write to the client blocks, keep the exec session alive by rereading one
+            // offset.
             let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
             try await write(lines)
@@ -220,7 +221,7 @@ extension ExecSessionHandle {
     /// The session ID; it is self-contained, so the API node keeps no session state.
     var text: String { "\(number)-\(holder)-\(container)" }
 
-    /// Parses the output of `text`.
+    /// Parses an exec session ID.
     init?(_ text: String) {
         let parts = text.split(separator: "-", maxSplits: 2).map(String.init)
         guard parts.count == 3, let number = UInt64(parts[0]),

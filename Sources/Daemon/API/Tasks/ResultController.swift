@@ -8,7 +8,7 @@ struct ResultController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// The most result pages marked per request to the core, which blocks meanwhile.
+    /// The most result pages marked fetched or discarded per request, since each blocks the core.
     private static let pagesAtOnceMax = 8
 
     init(_ driver: NodeDriver, _ finder: TaskFinder) {

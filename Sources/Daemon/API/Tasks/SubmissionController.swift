@@ -88,7 +88,8 @@ struct SubmissionController: Sendable {
         return (id, retry)
     }
 
-    /// Finds a task's or array member's checkpoint by name, even one that restarts skip.
+    /// Finds a task's or array member's checkpoint by name, even one that attempts do not resume
+    /// from automatically.
     private func checkpoint(named name: String, of task: TaskStatus, _ member: ArrayMember?)
         async throws -> Checkpoint
     {

@@ -13,11 +13,11 @@ struct TaskController: Sendable {
 
     /// The longest that one request may wait for a task.
     static let waitMax: Duration = .seconds(60)
-    /// For a task without output files, how long the reply about its end waits for its log's copy.
+    /// How long to delay reporting a task's end while its log is copied, if it has no output files.
     private static let logCopyWaitMax: Duration = .seconds(2)
-    /// How many times the lock is asked to close an array member, a second apart.
+    /// How many times, a second apart, the lock is asked to cancel an array member.
     private static let memberCancelRoundsMax = 10
-    /// How many IDs one frame of a bulk cancel has.
+    /// The most task IDs in one frame of the reply to a bulk cancel.
     private static let canceledAtOnceMax = 1_024
 
     init(
@@ -113,9 +113,10 @@ struct TaskController: Sendable {
             failures: try await driver.read { $0.members(of: task.id, in: [.failed, .lost]) })
     }
 
-    /// Waits for a task's end, and then for its confirmation if it has outputs or is an array.
+    /// Waits for a task to end and, if it has outputs or is an array, for the lock to confirm that.
     ///
-    /// The confirmation follows the copy of the outputs, after which the task's node may be switched off.
+    /// The lock confirms only once the outputs are copied, so the task's node may then be shut
+    /// down.
     private func end(of id: TaskID, waitAtMost wait: Duration) async throws -> TaskStatus? {
         let due = NodeDriver.now + wait
         var task = try await driver.task(id, waitAtMost: wait) { $0.state.isTerminal }

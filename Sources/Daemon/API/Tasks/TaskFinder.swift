@@ -64,7 +64,7 @@ struct TaskFinder: Sendable {
         return .member(member)
     }
 
-    /// The array that a request refers to; for other tasks, throws that they have no `parts`.
+    /// The array that a request refers to; for any other task, throws "it has no `parts`".
     func array(of context: APIContext, for parts: String) async throws -> TaskID {
         guard case .array(let id) = try await subject(of: context) else {
             throw Refusal(.conflict, "task \(context.id) is not an array, so it has no \(parts)")

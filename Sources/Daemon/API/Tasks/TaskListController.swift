@@ -10,9 +10,9 @@ import Model
 struct TaskListController: Sendable {
     /// Where the next part of the list comes from.
     private enum Cursor: Sendable {
-        /// The table, from this task on.
+        /// The list continues by reading the task table from this task on.
         case table(from: TaskID?)
-        /// These tasks, which a scan has selected.
+        /// The list continues with these tasks, which a scan of the table selected.
         case selected(ArraySlice<TaskID>)
     }
 

@@ -8,10 +8,10 @@ struct TaskRetry: Sendable {
     /// Notes for the user on how the retry differs from the original.
     private(set) var notices: [String] = []
 
-    /// Plans the retry of a task, an array, or the array's member `only`.
+    /// Plans the retry of a task, an array, or the single array member given by `only`.
     ///
-    /// `incomplete` lists the members that failed, were lost or were canceled. Given a checkpoint
-    /// `start`, even a complete or unfinished task can be retried.
+    /// `incomplete` lists the array members that failed, were lost or were canceled. Given a
+    /// checkpoint `start`, even a complete or unfinished task can be retried.
     init(
         of task: TaskStatus, incomplete: MemberIndices, only member: UInt32?,
         from start: Checkpoint?
@@ -172,7 +172,7 @@ struct TaskRetry: Sendable {
 
     /// The dependencies a retry keeps: those that are unmet, supply files or select array members.
     private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
-        // A task that ran had all its dependencies met, even by parents now collected.
+        // If the task ran, all its dependencies count as met, even if the parents were collected.
         var remaining: [Dependency] = []
         for status in task.dependencies {
             let (dependency, isMet) = (status.dependency, status.isMet || task.hasRun)

@@ -8,9 +8,9 @@ struct TaskSelection: Hashable, Sendable {
     /// The tasks that were selected.
     struct Page: Sendable {
         var ids: [TaskID]
-        /// How many other tasks match.
+        /// How many matching tasks are not on this page.
         var omittedCount: Int
-        /// The value of `before` that continues with older tasks, if there are any.
+        /// The `before` query parameter for the next page of older tasks, if there are any.
         var next: TaskID?
     }
 
@@ -19,12 +19,12 @@ struct TaskSelection: Hashable, Sendable {
     /// Leaves out this task and all that were submitted later.
     private var before: TaskID?
     private let isNewestFirst: Bool
-    /// Whether the limit keeps the oldest tasks.
+    /// Whether a task list cut to `limit` keeps the oldest tasks rather than the newest.
     private let keepsOldest: Bool
     /// Whether a recently cached selection is acceptable.
     private let allowsStale: Bool
 
-    /// The largest selection that is cached.
+    /// The largest `limit` for which a task list request may use a cached result.
     private static let sharedCountMax = 1_000
 
     /// Reads a request's parameters.
