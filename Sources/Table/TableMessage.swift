@@ -11,7 +11,7 @@ enum TableMessage: Sendable {
     case digest(TableDigest)
     /// Replies to `digest` that the causal contexts are equal.
     case same(context: UInt64)
-    /// The bucket fingerprints of a dot set that is too large for one page.
+    /// One fingerprint per bucket (range of dots) of a dot set that is too large for one `DotPage`.
     case buckets(TableSet, [UInt64])
     /// Requests the records that the sender lacks, by listing part of its causal context.
     ///
@@ -60,7 +60,7 @@ struct DotPage: Hashable, Sendable {
     var upper = Dot.last
     var set: DotSet
 
-    /// The most intervals on one page.
+    /// The most intervals of dots in one `DotPage`.
     static let intervalsMax = 4_096
 
     /// Whether the page covers the whole range of dots.

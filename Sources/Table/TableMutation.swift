@@ -9,7 +9,7 @@ package enum TableMutation: String, MutationSwitch {
     case readsAbsenceAsRemoval
     /// Collected tasks are not remembered, and so reappear (chitchat#121).
     case forgetsCollected
-    /// A restarted replica resets its counter but reuses its origin (riak_kv#679).
+    /// A restarted replica resets its dot sequence but reuses its boot ID (riak_kv#679).
     case reusesOrigin
     /// A patch is applied to the wrong version of a row (phoenix_pubsub#111).
     case mergesWithGaps
@@ -17,7 +17,7 @@ package enum TableMutation: String, MutationSwitch {
     case replacesByOlder
     /// A message that is too large for a datagram is silently dropped.
     case dropsOversized
-    /// Copies are counted when they are sent, not when they are acknowledged.
+    /// A submission's copies are counted when they are sent, not when they are acknowledged.
     case countsCopiesOnSend
     /// A complete chunk is collected even if its result is not yet folded into its array.
     case collectsUnfoldedChunks

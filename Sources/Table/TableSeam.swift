@@ -96,7 +96,7 @@ package struct TableTicket: Hashable, Comparable, Sendable {
         self.value = value
     }
 
-    /// Orders by time of issue.
+    /// Orders tickets by when they were issued.
     package static func < (left: TableTicket, right: TableTicket) -> Bool {
         left.value < right.value
     }
@@ -108,7 +108,7 @@ package struct TableConfiguration: Hashable, Sendable {
     var retention: Duration
     /// Limits that remove ended tasks before their retention is over.
     package var history = HistoryLimits()
-    /// How often to compare digests with a random peer, unless probes carry them.
+    /// How often to compare table digests with a random peer, unless gossip probes carry them.
     package var repairInterval: Duration = .seconds(1)
     /// The minimum time between pushes; changes in between are batched.
     package var pushInterval: Duration = .milliseconds(2)

@@ -30,8 +30,8 @@ import Testing
 
         cluster.tell(0, .container(id, .exited(ExitStatus(code: 0))))
         #expect(cluster.drain(0, .status)?.step == .results)
-        // Choose a tree whose preferred node for the second copy is node 1, which may be switched
-        // off too.
+        // Choose a tree whose second copy would normally go to node 1, which is also drained and so
+        // may be switched off.
         var outputs = AttemptOutputs()
         let peers = try [1, 2].map { try cluster.node($0) { $0.id } }
         let tree = try #require(

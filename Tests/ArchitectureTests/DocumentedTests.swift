@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Tests that the documents cite must exist.
+/// Every test that the documentation cites must exist.
 @Suite struct DocumentedTests {
     @Test(arguments: ["Docs/Internals/Security.md"])
     func `every test that a document names exists`(path: String) throws {

@@ -6,7 +6,7 @@ import Testing
     /// The only folder that may parse message text, for compatibility with released versions.
     private static let readers = "Sources/Model/Compatibility/"
 
-    /// A prefilter for lines, because regular expressions are slow.
+    /// Substrings that select the lines worth matching, because regular expressions are slow.
     private static let starts = ["eason", "message"].flatMap { name in
         [".", "?.", " ==", " !="].map { name + $0 }
     }

@@ -6,7 +6,7 @@ import Testing
 @Suite struct GPUSelectionTests {
     private static let name = "CUDA_VISIBLE_DEVICES"
 
-    /// The GPU warning for a script, in whose `text` `V` stands for `CUDA_VISIBLE_DEVICES`.
+    /// The GPU warning for a script; in `text`, the letter V stands for `CUDA_VISIBLE_DEVICES`.
     private func notice(_ file: String, _ text: String, count: Int = 1, isSet: Bool = false) throws
         -> String?
     {

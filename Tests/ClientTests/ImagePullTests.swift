@@ -10,7 +10,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// Stored credentials, and pulls through a node of the previous version.
+/// Tests stored registry credentials, and image pulls through a node of the previous version.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImagePullTests {
     private final class Home {
         let path = FileManager.default.temporaryDirectory.path + "/magpie-home-\(UUID())"

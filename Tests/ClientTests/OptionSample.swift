@@ -9,7 +9,7 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
     let wire: String
     /// The spec as the API shows it, with sorted keys.
     let shown: String
-    /// What `client status` prints.
+    /// What `client status` prints for the sample's options.
     let line: String
 
     /// Samples that together set every task option; no single one can, as some options conflict.

@@ -40,7 +40,8 @@ import Testing
         ("\"a, \"\"x\"\"\",\"b\nc\"\n\"1\",2\n", "a, \"x\"=1 b\nc=2"), (",a\n0,5\n", "a=5"),
         ("a,a\n1,2\n", "a=1 a.2=2"),
         ("\"a\",\"b\"\n\"1\",2,3\n", "a=2 b=3"), ("a,b\n1,2\na,b\n3,4\n", "a=3 b=4"),
-        // Lightning writes a row for training and one for validation; pandas writes NaN as nothing.
+        // PyTorch Lightning writes separate rows for training and validation; pandas writes NaN as
+        // an empty field.
         ("epoch,train,val\n0,9,\n0,,8\n1,7,\n1,,6\n", "epoch=1 train=7 val=6"),
         ("epoch,loss\n0,9\n1,\n", "epoch=1"),
         ("a,b,c\n1,2,3\n4,5", "has 2 cells in its last row, under 3 headings"),

@@ -36,7 +36,7 @@ import Testing
         try SlurmArguments(line.split(separator: " ").map(String.init), Sbatch.options)
     }
 
-    /// The task that `sbatch` submits from /usr/lib.
+    /// The spec that `sbatch` submits when run in /usr/lib with the options in `line`.
     private func spec(_ line: String, shared: [String] = ["/usr"], isUpgraded: Bool = true) throws
         -> SpecView
     {

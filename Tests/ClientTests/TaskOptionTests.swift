@@ -42,7 +42,7 @@ import Testing
             .spec()
         // Ignore the terminal size: `-t` takes it from the terminal in which the tests run.
         if again.options.terminal != nil { again.options.terminal = spec.options.terminal }
-        // `--here` depends on the current folder.
+        // Ignore the fields that `--here` derives from the current folder.
         if again.deletesLocally {
             (again.localPaths, again.localHome) = (spec.localPaths, spec.localHome)
             again.localVariables = spec.localVariables
@@ -50,7 +50,7 @@ import Testing
             (again.homeLink, again.cacheGeneration) = (spec.homeLink, spec.cacheGeneration)
             (again.localCommit, again.hasLocalChanges) = (spec.localCommit, spec.hasLocalChanges)
         }
-        // These fields also depend on the current folder.
+        // Ignore these fields too, which depend on the current folder.
         (again.localFolder, again.localOptions) = (spec.localFolder, spec.localOptions)
         again.replacesInWords = spec.replacesInWords
         #expect(again == spec)

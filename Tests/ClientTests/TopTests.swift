@@ -9,7 +9,7 @@ import Testing
 
 /// How `client top` lays out what a node reports.
 struct TopTests {
-    /// A cluster whose last node is dead, with a task and a submitter whose names hold escapes.
+    /// A cluster whose last node is dead, with terminal escapes in a task's and a submitter's name.
     private static func snapshot(nodeCount: Int) throws -> TopSnapshot {
         let nodes = (1...nodeCount).map { number in
             var node = NodeView(

@@ -13,7 +13,7 @@ import Testing
 
 /// The list of all tasks, which a node returns in bounded pages.
 @Suite struct TaskListTests {
-    /// Fetches all pages; an endless list is cut off.
+    /// Fetches all pages of the task list, but at most ten, in case paging never ends.
     private func parts(of node: Node, in states: Set<TaskState>) -> [[TaskID]] {
         var parts: [[TaskID]] = []
         var next: TaskID?

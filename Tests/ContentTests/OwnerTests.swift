@@ -31,7 +31,7 @@ import Testing
         cluster.stop(1)
         #expect(try name("tool", 1, by: "alice", on: 0, cluster) == nil)
         cluster.stop(0)
-        // Node 1 learns the name without its owner, from the older node.
+        // Node 1 learns the image name without its owner, from the node that runs an older release.
         try cluster.start(1)
         cluster.run(for: .seconds(30))
         #expect(try cluster.node(1) { $0.imageNames.map(\.entry.owner) } == [nil])
@@ -47,8 +47,8 @@ import Testing
         #expect(try name("tool", 2, by: "alice", on: 1, cluster) == nil)
         #expect(try name("tool", 3, by: "admin", on: 1, cluster) == nil)
         #expect(try name("tool", nil, by: "alice", on: 1, cluster) == .conflict)
-        // When the older node changes the name, the name must not keep its previous owner, even
-        // after a restart.
+        // Node 2 runs an older release. An image name that it reassigns must lose its previous
+        // owner, even after a restart.
         cluster.run(for: .seconds(1))
         #expect(try name("tool", 4, by: nil, on: 2, cluster) == nil)
         cluster.run(for: .seconds(1))

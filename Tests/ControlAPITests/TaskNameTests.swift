@@ -52,7 +52,7 @@ import Testing
         #expect(TaskFilter().contains(name: nil, labels: []))
     }
 
-    /// A spec with no default values.
+    /// A spec whose fields all differ from their defaults.
     static let unusual: TaskSpec = {
         var spec = TaskSpec(command: ["sh", "-c", "exit 3"])
         (spec.name, spec.labels) = ("nightly", ["team=x"])

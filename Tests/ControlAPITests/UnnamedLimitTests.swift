@@ -2,7 +2,7 @@ import ControlAPI
 import Model
 import Testing
 
-/// Limits that the user did not set are marked in a field that older nodes ignore.
+/// Resource limits that the user did not set are flagged in a field that older nodes ignore.
 @Suite struct UnnamedLimitTests {
     @Test func `a value that equals the default counts as named`() throws {
         var view = SpecView(command: ["x"])

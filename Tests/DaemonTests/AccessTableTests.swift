@@ -134,7 +134,7 @@ import TreeFixtures
                 name, "POST /v1/tasks", #"{\#(chosen)"spec":{"command":["true"],\#(fields)}}"#)
         }
 
-        /// Adds the schedule `yearly`, unless it exists.
+        /// Adds the schedule `yearly` as user `name`, unless it exists; returns the HTTP status.
         func schedule(_ name: String, priority: Int = 0) async throws -> Int {
             let spec = #"{"name":"yearly","command":["true"],"priority":\#(priority)}"#
             return try await ask(name, "POST /v1/schedules", #"{"cron":"@yearly","spec":\#(spec)}"#)
@@ -149,7 +149,8 @@ import TreeFixtures
             return id
         }
 
-        /// Uploads a tree of one file; `json` describes it, and `data` is the blob with the text.
+        /// Uploads a tree of one file as user `name`; returns the tree's digest and JSON, and the
+        /// digest of the blob that holds `text`.
         func upload(_ name: String, _ text: String) async throws -> (
             tree: BlobDigest, json: String, data: BlobDigest
         ) {

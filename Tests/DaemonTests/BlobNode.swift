@@ -54,7 +54,7 @@ final class BlobNode: Sendable {
     var connectionCount: Int? { transport.blobs?.server.count }
     var heard: Heard { shared.heard.withLock { $0 } }
 
-    /// Runs `body` with some nodes, and closes them.
+    /// Starts `count` nodes, runs `body` with them, and closes them.
     static func run(
         count: Int = 2, limits: BlobLimits = .patient,
         streamLimits: StreamLimits = .patient, budgetBytes: UInt64? = nil,

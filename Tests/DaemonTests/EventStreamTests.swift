@@ -12,7 +12,8 @@ import Testing
 @testable import Daemon
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct EventStreamTests {
-    /// Reads events until the stream ends or `last` arrives, each as a state or a gap's reason.
+    /// Reads events until the stream ends or `last` arrives; returns each as its task state or, for
+    /// a gap event, its reason.
     private static func read(
         _ path: String, after id: String?, until last: String? = nil, _ api: TestAPI
     ) async throws -> (events: [String], lastID: String?) {

@@ -13,7 +13,7 @@ import Testing
 /// The stream port reveals nothing to non-nodes, or to nodes with a false identity.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct HostileStreamTests {
-    /// Opens a node, and closes it however the test ends.
+    /// Starts a node's transport for the test, and closes it even if the test fails.
     private func withPeer(
         _ limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) },

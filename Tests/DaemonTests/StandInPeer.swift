@@ -9,7 +9,8 @@ import Testing
 
 /// A fake member that serves another node's blobs, with replies that the test controls.
 struct StandInPeer: BlobProvider {
-    /// Makes a reply from a request, its sender and the genuine reply.
+    /// Makes the fake peer's reply from a request, its sender and the reply that a real node would
+    /// give.
     typealias Answer = @Sendable (BlobRequest, NodeID, BlobContent) async throws -> BlobContent?
 
     private let provider: StoreProvider

@@ -58,7 +58,7 @@ final class Told: @unchecked Sendable {
         #expect(rows[0].value == [200])
     }
 
-    /// An idle cluster writes nothing but membership changes.
+    /// In an idle cluster, no other write would flush the membership changes to disk.
     @Test func `membership changes reach the disk unprompted, and in order`() async throws {
         let folder = try folder()
         defer { try? FileManager.default.removeItem(atPath: folder) }

@@ -38,7 +38,7 @@ struct StreamCaptureTests {
     }
 }
 
-/// Passes bytes on in both directions, and keeps a copy.
+/// A TCP relay that records the bytes it forwards in both directions.
 private final class Wiretap: @unchecked Sendable {
     private let loop: any EventLoop
     private var heard: [UInt8] = []
@@ -76,7 +76,7 @@ private final class Wiretap: @unchecked Sendable {
             })
     }
 
-    /// Ends all connections, and returns all bytes that have passed.
+    /// Closes all connections, and returns all bytes that the wiretap has relayed.
     func close() async -> [UInt8] {
         let all = try? await loop.submit { [self] in channels }.get()
         for channel in all ?? [] { try? await channel.close() }

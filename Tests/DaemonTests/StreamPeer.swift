@@ -70,7 +70,7 @@ struct StreamPeer: Sendable {
         return await iterator.next()
     }
 
-    /// The next refusal.
+    /// Waits for the transport's next refusal of a connection or frame.
     func refusal() async -> StreamRefusal? {
         var iterator = refusals.makeAsyncIterator()
         return await iterator.next()

@@ -81,7 +81,7 @@ struct ArrayFaultTests {
             try await shell.through(node).run(
                 "client wait \(array) && client logs \(array) >log && seq 5000 | cmp - log")
         }
-        // Once a later attempt at a chunk has begun, no member of an earlier one starts.
+        // Once a later attempt at a chunk has begun, no earlier attempt starts an array member.
         var newest: [Int: Int] = [:]
         for start in starts(cluster) {
             let chunk = (start.index - 1) / 50

@@ -12,7 +12,7 @@ import Testing
 /// A paused member would keep its lock, so these tasks are killed instead of paused when a lease
 /// ends. `FencingTests` covers pausing.
 actor ArrayLoad {
-    /// A line of the journal.
+    /// A line of the journal in which array members log their events.
     private struct Entry {
         /// `start`, `stopped`, `end` or `overlap` from a task; `drained` or `resume` from the test.
         let event: Substring
@@ -21,7 +21,7 @@ actor ArrayLoad {
     }
 
     private static let arraySize = 4
-    /// Another array is submitted when fewer members than this are unfinished.
+    /// Another array is submitted when fewer array members than this are unfinished.
     private static let backlog = 3
     private static let script = """
         task=${MAGPIE_ARRAY_ID}_$MAGPIE_ARRAY_INDEX
@@ -86,10 +86,10 @@ actor ArrayLoad {
         try #require(write(file, line, line.utf8.count) == line.utf8.count)
     }
 
-    /// The present end of the journal, in bytes.
+    /// The current size in bytes of the journal in which array members log their events.
     nonisolated var mark: Int { journalBytes.count }
 
-    /// Waits until a member starts after `mark`, on the given node or on any.
+    /// Waits until an array member starts after `mark`, on the given node or on any.
     nonisolated func expectStart(on node: String?, after mark: Int) async throws {
         let line = Data("start \(node ?? "")".utf8)
         try await eventually("a task starts on \(node ?? "any node")") {
@@ -110,7 +110,7 @@ actor ArrayLoad {
 
     /// Lets all tasks end, and checks the journal against what the cluster has acknowledged.
     func finishAndCheck() async throws {
-        // The operator's commands may finish long before the members do.
+        // The operator's commands may finish long before the array members do.
         try await eventually("enough members have ended") { @Sendable [self] in
             journal.count { $0.event == "end" } >= 30
         }

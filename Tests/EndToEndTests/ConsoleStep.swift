@@ -1,6 +1,6 @@
 import Foundation
 
-/// One command of a `console` block, and the standard output that the page shows for it.
+/// One command of a manual page's `console` block, and the standard output shown for it.
 struct ConsoleStep {
     var command: String
     var output: [String] = []
@@ -30,9 +30,10 @@ struct ConsoleStep {
             .contains(where: command.hasPrefix)
     }
 
-    /// The output as a POSIX regular expression.
+    /// The expected output as a POSIX regular expression.
     ///
-    /// `…` matches any text within a line, columns may have any width, and any voter may lead.
+    /// `…` matches any text within a line, columns may have any width, and "leader" and "voter"
+    /// match each other.
     var pattern: String {
         let lines = output.map { line in
             line.replacing(/[\\.\[(){}*+?|^$]/) { "\\\($0.output)" }

@@ -9,9 +9,9 @@ import TestSupport
 ///
 /// The page stays open and updates by itself, also across a restart of its node.
 final class DashboardPage: Sendable {
-    /// What the overview shows.
+    /// What the dashboard's overview page shows.
     struct Reading: Decodable, Equatable {
-        /// Whether the page says that it cannot reach its node.
+        /// Whether the dashboard says that it cannot reach its node.
         var isStale = false
         /// Whether the page shows the cluster as healthy; `nil` until the node's first answer.
         var isHealthy: Bool?
@@ -53,7 +53,7 @@ final class DashboardPage: Sendable {
         if let failure { throw failure }
     }
 
-    /// What the overview showed at most a tenth of a second ago.
+    /// What the dashboard's overview showed at most a tenth of a second ago.
     ///
     /// - Throws: `NeverHappened` if the browser has ended or a script of the page has failed.
     func read() async throws -> Reading {

@@ -7,7 +7,6 @@ import Testing
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct OperatorTests {
     private static let analyzer = "/usr/bin/systemd-analyze"
 
-    /// Where the sources are.
     private static let sources = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
         .deletingLastPathComponent().deletingLastPathComponent()
 

@@ -89,7 +89,7 @@ struct EvictionTests {
 
     // MARK: Parts
 
-    /// Starts four tasks, with `wait` and `rerun` policies; each keeps writing its token.
+    /// Starts four tasks, with `wait` and `rerun` policies; each keeps writing its fencing token.
     private func startTasks(in cluster: TestCluster) async throws -> [String] {
         var ids: [String] = []
         for number in 0..<4 {
@@ -132,7 +132,8 @@ struct EvictionTests {
         #expect(!runs.contains(first), "\(task) ran twice at a time")
     }
 
-    /// Checks that the daemon, a restart, a rejoin with its key and a disk copy are all refused.
+    /// Checks that an evicted node refuses tasks, and cannot restart, rejoin with its key or run
+    /// from a copy of its disk.
     private func isEvicted(
         _ node: TestNode, _ others: [TestNode], _ copy: URL, in cluster: TestCluster
     ) async throws {

@@ -135,7 +135,7 @@ import Testing
         }
     }
 
-    /// Runs a command as a user whose home directory is the prefix.
+    /// Runs a command as a user whose home directory is the installation prefix.
     private func run(_ command: [String], with prefix: URL) async throws -> ProgramResult {
         let environment = ["HOME=\(prefix.path)", "PATH=\(prefix.path)/bin:/usr/bin:/bin"]
         return try await Program.run("/usr/bin/env", ["-i"] + environment + command)

@@ -156,7 +156,8 @@ struct LogTests {
                 try await cluster.tasks(seenBy: cluster.nodes[0]).first { $0.id == id })
             let holder = try #require(cluster.nodes.first { $0.name == task.node })
             let others = cluster.nodes.filter { $0.name != holder.name }
-            // The copy may arrive in parts, and stdout and stderr lines may come in either order.
+            // The log's copy may arrive in parts, and stdout and stderr lines may come in either
+            // order.
             try await eventually("both others keep a copy of all") {
                 others.allSatisfy { node in
                     let folder = node.dataDirectory.appendingPathComponent("log-copies")

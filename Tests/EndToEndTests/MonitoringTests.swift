@@ -5,7 +5,7 @@ import Model
 import TestSupport
 import Testing
 
-/// Metrics, the alert rules and the dashboard that read them, and the JSON log.
+/// Tests the metrics, the alert rules and Grafana dashboard that use them, and the JSON log.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct MonitoringTests {
     private static let rules = Checkout.path("Packaging/Monitoring/alerts.yml")
     private static let dashboard = Checkout.path("Packaging/Monitoring/grafana-dashboard.json")

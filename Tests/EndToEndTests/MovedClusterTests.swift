@@ -26,7 +26,7 @@ struct MovedClusterTests {
     }
 
     private func check(_ moved: [TestNode], _ cluster: TestCluster) async throws {
-        // One node starts before its seed does.
+        // Node 1 starts before node 0, which is its seed.
         try await moved[1].start(["join", moved[0].address])
         try await moved[0].start(["start"])
         try await moved[2].start(["join", moved[0].address])

@@ -33,8 +33,8 @@ import Testing
                     var day = Day(cluster, spare: spare, load: load, dashboard: dashboard)
                     try await load.start()
                     try await day.play(check)
-                    // Service the dashboard's node (the first) last, so that its drain leaves the
-                    // long task on another node.
+                    // Drain the dashboard's node (the first) last, so that the long task ends up on
+                    // another node.
                     for node in cluster.nodes.reversed() {
                         await load.enter(through: cluster.nodes[node.name == "node1" ? 1 : 0])
                         try await day.play(service.replacing("node2", with: node.name))
@@ -59,10 +59,10 @@ private struct Day {
     private let spare: TestNode
     private let load: ArrayLoad
     private let dashboard: DashboardPage
-    /// Each member's real state: alive, drained or dead.
+    /// Each node's real state: alive, drained or dead.
     private var states: [String: String]
     private var hasLostNode = false
-    /// The node that the last command resumed, which must now get work.
+    /// The node that the last command resumed after a drain, which must now get work.
     private var resumed: String?
     private var token = ""
 

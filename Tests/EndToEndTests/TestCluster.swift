@@ -127,7 +127,8 @@ enum LoopbackAddresses {
 /// Finds processes and mounts that a test left behind, by searching for the name of the test's
 /// folder.
 enum Leftovers {
-    /// Lists the leftovers of `folder`; `names` are the nodes' cgroup names.
+    /// Lists the processes and mounts left behind by the test in `folder`; `names` are the nodes'
+    /// cgroup names.
     static func find(mentioning folder: String, groups names: Set<String>) -> [String] {
         let manager = FileManager.default
         var found: [String] = []

@@ -26,7 +26,7 @@ struct TestRegistry {
         try Data(settings.utf8).write(to: URL(filePath: "\(path)/config.yml"))
         try Data(users.utf8).write(to: URL(filePath: "\(path)/users"))
         try await withThrowingTaskGroup(of: Void.self) { group in
-            // Canceling the task kills the process.
+            // Canceling the task group kills the registry's process.
             defer { group.cancelAll() }
             group.addTask {
                 _ = try await Program.run(
@@ -51,7 +51,7 @@ struct TestRegistry {
             ])
     }
 
-    /// Pushes a layout in docker's own format; returns the digest that it has in the registry.
+    /// Pushes an OCI image layout in Docker's format; returns its digest in the registry.
     @discardableResult
     func push(_ layout: URL, as name: String) async throws -> String {
         let file = layout.path + ".digest"

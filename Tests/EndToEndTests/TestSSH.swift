@@ -50,7 +50,7 @@ struct TestSSH: Sendable {
         }
     }
 
-    /// The command that runs a script on the laptop.
+    /// The command that runs a script on the simulated client machine.
     ///
     /// In the script, `await COMMAND` retries until it succeeds.
     func words(_ script: String) -> [String] {
@@ -66,7 +66,7 @@ struct TestSSH: Sendable {
         ]
     }
 
-    /// Runs a script on the laptop, without a terminal.
+    /// Runs a script on the simulated client machine, without a terminal.
     func run(_ script: String) async throws -> ProgramResult {
         try await Program.run("/usr/bin/setsid", ["--wait"] + words(script))
     }

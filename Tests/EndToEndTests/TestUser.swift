@@ -7,11 +7,11 @@ import TestSupport
 ///
 /// The user's `/etc` entries exist only in a mount namespace that ends with its programs.
 struct TestUser: Sendable {
-    /// Which IDs the user has.
+    /// Whether the test user has a name and subordinate IDs.
     enum Kind: CaseIterable, Sendable {
-        /// Only a UID, without a name.
+        /// The user has only a UID, without a name.
         case alone
-        /// A name, and subordinate IDs in `/etc/subuid` and `/etc/subgid`.
+        /// The user has a name, and subordinate IDs in `/etc/subuid` and `/etc/subgid`.
         case withOthers
     }
 

@@ -22,10 +22,10 @@ import Testing
         #expect(result.code == 1 && result.errors.contains("does not match the page"))
     }
 
-    /// Types the steps into one shell.
+    /// Runs the tutorial's commands in one shell.
     ///
-    /// The shell has its own network namespace, so the page's fixed ports are free and no registry
-    /// is reachable. The time limit only bounds a failing test.
+    /// The shell has its own network namespace, so the tutorial's fixed ports are free and no
+    /// registry is reachable. The time limit only bounds a failing test.
     private func play(_ steps: [ConsoleStep]) async throws -> ProgramResult {
         var result: ProgramResult?
         let logs = try KeptLogs.begin()

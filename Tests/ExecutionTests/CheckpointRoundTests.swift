@@ -28,7 +28,8 @@ import Testing
         return (cluster, try cluster.ranks(2, of: 1))
     }
 
-    /// Waits for a rank to request `step`, and answers; returns the parts if the step is a merge.
+    /// Waits for a rank to request the checkpoint step `step`, and answers with `result`; for a
+    /// merge step, returns the trees to merge.
     @discardableResult
     private func answer(
         _ step: String, of rank: Attempt, in cluster: FileCluster, _ result: CheckpointResult

@@ -141,8 +141,8 @@ import Testing
         expectAnotherAttempt(&rig)
     }
 
-    /// Scenario: the daemon kills the container because its disk lost the attempt, and later gets
-    /// the attempt back from its peers.
+    /// Scenario: the daemon kills a container because the attempt's row is missing from its disk,
+    /// and later gets the row back from its peers.
     @Test func `an unknown container that a daemon killed is not a failure`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))

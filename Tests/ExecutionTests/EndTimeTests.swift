@@ -39,7 +39,7 @@ import Testing
     @Test(arguments: [
         Found(noted: .seconds(3), shown: .seconds(3)),
         Found(noted: nil, shown: .seconds(10)),
-        // The wall clock was changed meanwhile.
+        // The wall clock was changed, so the recorded exit times are impossible.
         Found(noted: .seconds(-3), shown: .zero),
         Found(noted: .seconds(1_000), shown: .seconds(10)),
     ])
@@ -86,7 +86,8 @@ import Testing
         #expect(rig.node.task(EndTimeTests.task)?.state == .canceled)
     }
 
-    /// The time of discovery is no substitute: another node may have run the task before then.
+    /// The time when the loss is noticed cannot serve as the end time: another node may have run
+    /// the task before then.
     @Test func `an attempt whose container has vanished has no end time`() throws {
         var rig = try NodeRig()
         _ = try start(.wait, in: &rig)

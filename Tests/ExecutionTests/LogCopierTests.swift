@@ -185,7 +185,7 @@ import Testing
         var begin: UInt64 = 5
         var text: String = ""
         var isEnd = false
-        /// Whether the copy is complete enough to be served even while the node that has the log is
+        /// Whether the log's copy is complete enough to be served even while the original's node is
         /// alive.
         let isWhole: Bool
     }

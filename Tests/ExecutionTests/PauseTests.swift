@@ -90,8 +90,8 @@ import Testing
         #expect(cluster[attempt.node].guardDeadline > cluster.now)
     }
 
-    /// The guard could still thaw the container, and a later deadline would then let the dropped
-    /// attempt run.
+    /// The guard may yet thaw the container, so extending the guard's deadline would let the
+    /// dropped attempt run.
     @Test(arguments: [nil, NodeMutation.trustsThawingContainers])
     func `the guard gets no new deadline while a dropped attempt's thaw is unanswered`(
         mutation: NodeMutation?

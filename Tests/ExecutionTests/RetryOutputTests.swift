@@ -22,7 +22,8 @@ import Testing
         PartNames(array: array).id(ofChunk: number)
     }
 
-    /// Runs six members in chunks of two, of which 3, 5 and 6 fail; returns the spec of the retry.
+    /// Runs a six-member array in which members 3, 5 and 6 fail, two per chunk; returns the retry's
+    /// spec.
     private func runOriginal(in cluster: FileCluster) throws -> TaskSpec {
         var spec = FileCluster.array(6, on: 0)
         spec.array?.chunkSize = 2

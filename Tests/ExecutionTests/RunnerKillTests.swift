@@ -73,7 +73,7 @@ import Testing
         #expect(status.state == .failed && status.reason.contains("give way"))
     }
 
-    /// The node has 4 GiB; the 9 GiB case stands for a use that was measured on a larger node.
+    /// The node has 4 GiB; the 9 GiB case stands for memory use measured on a larger node.
     @Test(arguments: [2 << 30, 9 << 30] as [UInt64])
     func `a displaced task runs again once there is room for its measured use`(bytes: UInt64) throws
     {

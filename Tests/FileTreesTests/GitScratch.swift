@@ -58,7 +58,7 @@ struct GitScratch {
         }.sorted()
     }
 
-    /// Sends sources into a new folder.
+    /// Packs `sources`, and unpacks them into a new folder.
     func send(_ sources: [PackSource], to folder: String) throws {
         try scratch.shell("mkdir -p \(folder)")
         let tree = try TreePacker.pack(sources, into: store).tree

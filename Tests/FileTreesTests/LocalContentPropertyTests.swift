@@ -62,7 +62,7 @@ import Testing
         return Set(listing.split(separator: "\n"))
     }
 
-    /// Runs one seed, and returns the merges' notes.
+    /// Runs one seed, and returns the messages that its merges had for the user.
     private func play(_ seed: UInt64) throws -> [String] {
         var author = Author(generator: SeededGenerator(seed: seed))
         let trip = try RoundTrip()

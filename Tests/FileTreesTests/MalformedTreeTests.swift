@@ -45,7 +45,7 @@ import TreeFixtures
                 pages: [put(page.content)], sizeBytes: UInt64(bytes), entryCount: UInt64(entries)))
     }
 
-    /// The error from each of the two ways of unpacking; neither may write outside its folder.
+    /// The errors from unpacking a tree and from merging it; neither may write outside its folder.
     private func outcomes(_ root: BlobDigest) throws -> [FileTreeError.Code?] {
         let scratch = try Scratch()
         try scratch.shell("mkdir fresh merged outside")

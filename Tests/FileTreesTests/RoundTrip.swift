@@ -3,13 +3,13 @@ import Model
 
 @testable import FileTrees
 
-/// Mimics `client run --here`: uploads the folder `here` to `work`, and merges the changes back.
+/// Mimics `client run --here`: uploads a user's folder for a task, and merges the changes back.
 final class RoundTrip {
     let scratch: Scratch
-    /// The notes of the latest merge, with paths relative to `here`.
+    /// The messages for the user from the latest merge, with paths relative to the user's folder.
     private(set) var notes: [String] = []
-    /// The symlinks in `here` that the user has named explicitly, which a merge may follow out of
-    /// the folder.
+    /// The symlinks in the user's folder that the user has named explicitly, which a merge may
+    /// follow out of the folder.
     var namedLinks: [String] = []
     private let store = TestStore()
     private var since: Int64 = 0
@@ -29,7 +29,7 @@ final class RoundTrip {
         try scratch.shell("umask 022; cd here; \(script)")
     }
 
-    /// Uploads the folder for a new task.
+    /// Uploads the user's folder, and unpacks it as a new task's `/work`.
     func send() throws {
         since = scratch.settle()
         number += 1
@@ -100,7 +100,7 @@ final class RoundTrip {
         }
     }
 
-    /// Uploads, runs the task's script, and merges.
+    /// Uploads the user's folder, runs `script` as the task, and merges its outputs back.
     func run(_ script: String) throws {
         try send()
         try task(script)

@@ -38,7 +38,8 @@ final class Scratch {
         try Data(bytes).write(to: URL(fileURLWithPath: self[name]))
     }
 
-    /// Kind, mode, time, link target and checksum of everything in a folder, as other tools see them.
+    /// Lists the kind, mode, time, link target and checksum of everything in a folder, using
+    /// external tools.
     func inventory(_ folder: String) throws -> String {
         try shell(
             """
@@ -100,7 +101,7 @@ final class TestStore: BlobSink, BlobSource {
         return try blobs.blob(digest)
     }
 
-    /// The counts since the last call.
+    /// The number of new bytes stored, and of reads, since the last call.
     func takeCounts() -> (newBytes: Int, reads: Int) {
         counts.withLock { counts in
             defer { counts = (0, 0) }

@@ -47,7 +47,7 @@ import TreeFixtures
         }
     }
 
-    /// Whether a reader of the tree can find some bytes in any of its blobs.
+    /// Whether `secret` occurs in any of the tree's data blobs.
     private func reveals(_ secret: [UInt8], in tree: FileTree) throws -> Bool {
         var isFound = false
         try TreeManifest(root: tree.digest, from: store).forEachDataBlob(from: store) {

@@ -7,7 +7,7 @@ import TreeFixtures
 
 /// Tests that comparing and validating trees decodes only the manifest pages that have changed.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct TreeDeltaTests {
-    /// Blobs with a page cache, and a count of the reads.
+    /// An in-memory blob source that caches manifest pages and counts reads.
     private final class Store: BlobSource {
         let blobs = MemoryBlobs()
         let pageCache: PageCache? = PageCache()

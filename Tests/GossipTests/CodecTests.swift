@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// One message of each kind, and statements of every shape.
+/// Sample gossip messages and signed statements of every kind.
 enum Samples {
     static let key = NodeKey(seed: [UInt8](repeating: 1, count: 32), scheme: CheapSignatures())
     static let other = NodeKey(seed: [UInt8](repeating: 2, count: 32), scheme: CheapSignatures())

@@ -5,10 +5,10 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// How soon a dead node is detected, and how long a live node may be silent; profile `lan`.
+/// How soon a dead node is detected with the `lan` profile, and how long a live one may be silent.
 ///
-/// The two goals conflict. With twenty members, the first node must detect a death within six
-/// seconds, and a silence of five seconds must be tolerated.
+/// The two goals conflict. With twenty members, some node must detect a death within six seconds,
+/// and a silence of five seconds must be tolerated.
 @Suite struct DetectionTests {
     private func network(of count: Int, seed: UInt64) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: count)

@@ -75,7 +75,8 @@ import Testing
         #expect(network.machines[0].notes.delivered.map(\.payload) == [[42]])
     }
 
-    /// A formed cluster whose last machine is silent, its key stolen; and that machine's boot ID.
+    /// Forms a cluster and silences its last machine, so that the test can use that machine's key;
+    /// also returns its boot ID.
     private func clusterWithThief(
         seed: UInt64, count: Int
     ) throws -> (network: VirtualNetwork, boot: BootID) {
@@ -156,7 +157,7 @@ import Testing
         }
         let shown = network.recorded?.count { $0.from == 0 && $0.to == 2 && $0.channel == .stream }
         #expect(shown == PeerSession.memberListsPerSecondMax)
-        // Other members are unaffected.
+        // Despite node 2's flood, node 0's gossip still reaches other members.
         network.tell(0, .updateMetadata(VirtualNetwork.metadata(0, labels: ["new=1"])))
         network.run(for: .seconds(5))
         let member = network.machines[1].membership?.member(network.id(0))

@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    /// The properties of a first probe that stop it from counting as a greeting.
+    /// What makes a first probe carry new information, so that its sender is challenged.
     enum Difference: CaseIterable { case memberList, news, piggyback, boot, address }
 
     @Test(.slow, arguments: [20, 40, 100])
@@ -72,8 +72,8 @@ import Testing
         #expect(stage.answers(to: greeting).map(\.count) == [greeting.count])
         #expect(stage.believed == nil && !stage.isChallenged)
         #expect(stage.answers(to: greeting).isEmpty)
-        // A second probe makes the receiver challenge the sender. Even after the sender has passed,
-        // the replayed greeting gets no answer.
+        // A second probe makes the receiver challenge the sender. Even after that challenge is
+        // answered, a replay of the first probe gets no reply.
         _ = stage.answers(to: try stage.probe())
         #expect(stage.isChallenged)
         stage.network.run(for: .milliseconds(10))

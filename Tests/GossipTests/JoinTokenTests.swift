@@ -7,7 +7,7 @@ import Testing
 
 /// Only a join token's issuer counts its uses and revokes it.
 @Suite struct JoinTokenTests {
-    /// A cluster of machines 0, 1 and 2; the others are outside.
+    /// A network in which machines 0, 1 and 2 form a cluster, and the others have not joined.
     private func network(of count: Int, seed: UInt64 = 1) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: count)
         try network.bootstrap()

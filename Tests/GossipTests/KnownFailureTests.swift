@@ -190,7 +190,7 @@ import Testing
         let network = VirtualNetwork(seed: 10, count: 3)
         try network.form()
         network.kill(2)
-        // The next instance is challenged, and its answer is delayed.
+        // Restart node 2, and hold back its answer to node 0's challenge.
         try network.start(2)
         network.run(for: .seconds(5)) {
             network.machines[0].membership?.sessions[network.id(2)]?.pending.isEmpty == false

@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// Members that are short of CPU do not keep each other overloaded; profile `lan`.
+/// With the `lan` profile, members that are short of CPU do not keep each other overloaded.
 @Suite struct OverloadTests {
     /// Drops 30 % of all packets for a minute, and counts how often members are shown as failed
     /// between 10 s and 20 s after the loss ends.
@@ -17,7 +17,8 @@ import Testing
         network.run(for: .seconds(10))
         let (failed, begin) = (network.failedCount, network.now)
         network.run(for: .seconds(10))
-        // Stricter than required: these seeds show no failure during the loss either.
+        // Stricter than required: with these seeds, no node is declared dead even during packet
+        // loss.
         #expect(network.deaths(of: all, seenBy: all, since: start) == 0)
         return failed + network.deaths(of: all, seenBy: all, since: begin)
     }
@@ -75,8 +76,8 @@ import Testing
         #expect((asksForHelp ? 7...20 : 1...1).contains(sent))
     }
 
-    /// A node that handles packets over eight seconds late finds every answer expired, and would
-    /// otherwise challenge its peers forever.
+    /// A node that handles packets over eight seconds late finds every challenge answer expired. If
+    /// each caused a new challenge, that would never end.
     @Test func `an expired answer to a challenge causes no new challenge`() throws {
         let network = VirtualNetwork(seed: 1, count: 3)
         try network.startFormed()

@@ -130,7 +130,7 @@ import Testing
         var copy = ring
         #expect(copy.add(admission) == .void)
         #expect(copy[joiner.id] == nil)
-        // A node that was admitted with the old key before the rotation stays a member.
+        // A node that was sponsored with the old key before the rotation stays a member.
         #expect(copy[network.id(4)] != nil)
     }
 
@@ -286,8 +286,8 @@ import Testing
             try network.start(3)
             let isRenewed = network.machines[3].notes.keysRenewed > 0
             #expect(isRenewed == (count > 0))
-            // Restart once more with only the new key, as after its file has replaced the old
-            // key's. That file does not contain the node's ID, but the ID must stay the same.
+            // Restart with only the new key, as if its file had replaced the old key's. The node's
+            // ID must stay the same, although the new file does not contain it.
             if isRenewed { try network.start(3, key: next) }
             #expect(network.machines[3].membership?.id == node)
         }

@@ -5,7 +5,7 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// The slowest member detects a death soon after the others, whatever it missed; profile `lan`.
+/// With the `lan` profile, even a member that missed gossip detects a death soon after the others.
 @Suite struct StragglerTests {
     /// Kills the last `dead` members, and waits until member 0 has detected that.
     private func network(of count: Int, dead: Int) throws -> VirtualNetwork {

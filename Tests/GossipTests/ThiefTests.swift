@@ -7,7 +7,8 @@ import Testing
 
 /// Attacks that must fail for the holder of one stolen node key, or for an eavesdropper.
 @Suite struct ThiefTests {
-    /// A formed cluster whose last machine is silent, its key stolen; and that machine's boot ID.
+    /// Forms a cluster and silences its last machine, so that the test can use that machine's key;
+    /// also returns its boot ID.
     private func clusterWithThief(
         seed: UInt64, count: Int
     ) throws -> (network: VirtualNetwork, boot: BootID) {
@@ -63,7 +64,7 @@ import Testing
             network.speak(as: 2, boot: boot, to: 0, .rumours([accusation]))
         }
         #expect(network.machines[0].membership?.own.incarnation == before)
-        // An accusation of the current incarnation raises it by one.
+        // An accusation against node 0's current incarnation makes it raise that number by one.
         let accusation = network.accusation(of: 0, incarnation: before, by: 2)
         network.speak(as: 2, boot: boot, to: 0, .rumours([accusation]))
         #expect(network.machines[0].membership?.own.incarnation == before + 1)
@@ -195,7 +196,7 @@ import Testing
         let recording = (network.recorded ?? []).filter {
             $0.from == 1 && $0.to == 0 && $0.channel == .datagram
         }
-        // The receiver restarts as well, so it knows no instance of the sender.
+        // The receiver restarts as well, so it remembers no boot ID of the sender.
         for number in [0, 1] { network.kill(number) }
         try network.start(0)
         for packet in recording.prefix(300) {

@@ -261,7 +261,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
         // Once `sourcesMax` sources are tracked, all further sources share one rate limit.
         #expect((3..<9).count { limiter.admits(address($0), at: .zero) } == 2)
         #expect(limiter.count == 3)
-        // The first sources are evicted once they are idle.
+        // The limiter forgets its tracked sources once they are idle.
         let later = Instant.zero + .seconds(2)
         #expect((0..<5).count { _ in limiter.admits(address(100), at: later) } == 2)
         #expect(limiter.count == 1)

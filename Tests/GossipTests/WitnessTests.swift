@@ -6,7 +6,8 @@ import Testing
 @testable import Gossip
 @testable import GossipHarness
 
-/// A few witnesses probe a suspect, and all others accept three signed accusations; profile `lan`.
+/// With the `lan` profile, a few witnesses probe a suspect, and all other members accept three
+/// signed accusations.
 @Suite struct WitnessTests {
     /// A cluster without regular probes or exchanges, so that every packet is due to what the test does.
     private func quietNetwork(of count: Int) throws -> VirtualNetwork {
@@ -101,8 +102,8 @@ import Testing
 
     // MARK: Quorums that are wrong
 
-    /// A thief can forge a quorum of accusations by admitting keys of its own, or by saving up
-    /// accusations that the accused never saw.
+    /// An attacker with a stolen key can forge a quorum of accusations by admitting more keys, or
+    /// by saving up accusations that the accused never saw.
     @Test func `a false quorum is refuted, and is void afterwards`() throws {
         let network = VirtualNetwork(seed: 1, count: 20)
         try network.startFormed()
@@ -132,8 +133,8 @@ import Testing
 
     // MARK: Members of the first release
 
-    /// Nodes of the first release must decode a confirmed suspicion (a quorum) as three separate
-    /// accusations; they gossip and probe for each.
+    /// A confirmed suspicion (a quorum) must decode as three separate accusations on nodes of the
+    /// first release, which gossip and probe for each accusation.
     @Test func `a quorum is written as the first release writes three accusations`() throws {
         let network = try quietNetwork(of: 10)
         network.kill(1)

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Lock
 
-/// Checks the answer and the next state for each command on each state of an entry.
+/// Checks the lock's answer and next state for each command on each state of a task's entry.
 @Suite struct EntryTableTests {
-    /// The states of an entry, from the point of view of node 1.
+    /// The states of a task's entry in the lock, from the point of view of node 1.
     enum State: String, CaseIterable {
         case absent, held, heldByOther, waiting, open, backingOff, closed, collected
     }

@@ -8,7 +8,7 @@ import Testing
 /// Scripted lease scenarios; `Docs/Internals/Safety.md` names the rule that each one tests.
 @Suite struct LeaseScheduleTests {
     private static let task = LockBench.task(1)
-    /// The `local` profile's lease length, from which the holder's and the leader's are derived.
+    /// The `local` profile's lease length, from which holder and leader each derive their timeout.
     private static let lease = LockConfiguration(profile: .local).leaseLength
     private static let holderLease = LockConfiguration.holderLease(lease)
     private static let leaderLease = LockConfiguration.leaderLease(lease)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Lock
 
-/// The replicated table: each command on each state of an entry.
+/// Tests each command of the lock's table on each state of a task's entry.
 @Suite struct LockTableTests {
     private let node = NodeID(Wide128(high: 1, low: 1))
     private let other = NodeID(Wide128(high: 2, low: 2))

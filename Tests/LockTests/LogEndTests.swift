@@ -62,7 +62,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    /// The wait is limited because the voter may have lied about its log.
+    /// Elections wait only one lease length for the voter, since it may have lied about its log.
     @Test func `a voter that reported a long log and vanished blocks elections for a lease`() {
         let bench = stopped(seed: 10)
         for number in 1...2 { bench.start(number) }

@@ -97,7 +97,8 @@ extension RuleSchedules {
         case asksWithinTheLease, asksAfterTheLease
         /// The duplicate finds the claim on its disk, takes it over and releases it.
         case namesTheClaim
-        /// The duplicate opens a session without the holder's claim, and the task may not restart.
+        /// The duplicate opens a session without the holder's claim, during the task's last allowed
+        /// attempt.
         case asksDuringTheLastAttempt
     }
 

@@ -128,7 +128,7 @@ import Testing
             replaceAfter: .seconds(20), now: now)
         let chosen = VoterChoice.choose(situation)
         #expect(chosen == row.after.map(VoterChoiceTests.id))
-        // Choosing again changes nothing.
+        // Running the voter choice again on its own result changes nothing.
         situation.voters = chosen
         #expect(VoterChoice.choose(situation) == chosen)
     }

@@ -99,7 +99,7 @@ import Testing
         bench.bootstrap(5)
         let outside = [1, 2, 3, 4, 5].filter { !voters(of: bench).contains($0) }
         let dead = voters(of: bench).first { $0 != leader(of: bench) } ?? 0
-        // The log does not reach the first candidate, though it looks alive.
+        // The first candidate for voter looks alive, but receives no Raft messages.
         bench.filter = { wire, message in
             if wire.to == outside[0], case .raft = message { return nil }
             return message
@@ -262,7 +262,7 @@ import Testing
 
     // MARK: Departures
 
-    /// A time limit for a handover, shorter than any election timeout.
+    /// A time limit for a leadership transfer, shorter than any election timeout.
     private static let handOver: Duration = .milliseconds(100)
 
     @Test func `a leader that leaves hands over before it goes`() {

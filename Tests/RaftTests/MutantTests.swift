@@ -6,7 +6,7 @@ import Testing
 /// Reintroduces known bugs one at a time, and checks that each is caught by the transcript for the
 /// rule that it breaks.
 @Suite struct MutantTests {
-    /// How a mutation shows up in a transcript.
+    /// How a mutation is detected in a transcript (a scripted Raft test with its expected output).
     enum Trace {
         /// A safety property from figure 3 of the Raft paper, or a durability rule, is violated.
         case violation

@@ -17,7 +17,7 @@ final class RaftBench {
     var wires: [Wire] = []
     var now = Instant(nanoseconds: 1)
     var random: SeededGenerator
-    /// The number of voters in a log that `give` creates.
+    /// The number of voters in the prepared Raft logs that `give(_:term:terms:)` creates.
     var givenVoters = 3
     /// Nodes whose writes stay pending until a test completes them.
     var slowDisks: Set<Int> = []

@@ -27,7 +27,7 @@ struct RaftChecker {
     }
 
     private(set) var violations: [String] = []
-    /// Every committed entry, as recorded from the first node that committed it.
+    /// Every committed log entry by index, as seen on the first node that committed it.
     private(set) var committed: [UInt64: RaftEntry] = [:]
     /// The application's state after each applied entry: a hash of the commands up to there.
     private(set) var states: [UInt64: UInt64] = [0: 0]
@@ -57,7 +57,7 @@ struct RaftChecker {
         }
     }
 
-    /// A snapshot's payload: the state, then filler.
+    /// A snapshot's payload: `state`, padded to `sizeBytes`.
     static func payload(of state: UInt64, sizeBytes: Int) -> [UInt8] {
         var writer = ByteWriter()
         writer.fixed64(state)

@@ -21,7 +21,7 @@ import Testing
         pair.tell(node, .request(RequestID(50), request))
     }
 
-    /// Why each node has not taken the task, by the nodes' names.
+    /// Each node's reason for not claiming the task, keyed by node name.
     private func verdicts(of node: Int, in pair: JoiningPair) -> [String: String] {
         let verdicts = pair.nodes[node].why(VerdictTests.task, at: pair.now)
         return Dictionary(uniqueKeysWithValues: verdicts.map { ($0.name, $0.reason) })

@@ -90,7 +90,7 @@ final class BlobStoreFixture: Sendable {
         return lost
     }
 
-    /// The blobs in one of the store's folders, once the background work is done.
+    /// The blobs in one of the store's folders, after the store has finished its background work.
     func blobs(in folder: String) async -> Set<BlobDigest> {
         await settle()
         return Set(BlobDirectory(path: "\(directory)/blobs/\(folder)").all)

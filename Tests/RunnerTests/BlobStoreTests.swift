@@ -127,7 +127,7 @@ import TreeFixtures
         let alone = await blobFailure { try await fixture.upload(tooLarge) }
         #expect(alone?.code == .noSpace && alone?.description.contains("--files-max") == true)
 
-        // The store accepts trees beyond its budget, because the core drops trees afterwards.
+        // The store accepts trees even beyond its budget; the core enforces the budget afterwards.
         let samples = try (1...3).map { _ in try SampleTree(sizeBytes: 900_000) }
         let first = try await fixture.upload(samples[0])
         try await fixture.upload(samples[1])

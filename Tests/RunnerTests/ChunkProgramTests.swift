@@ -13,8 +13,8 @@ import Testing
 
     init() throws { folder = try TemporaryFolder() }
 
-    /// Runs one member for each entry, in the test's folder, and returns the exit code and the raw
-    /// output.
+    /// Runs one array member for each entry, in the test's folder, and returns the exit code and
+    /// the raw output.
     private func run(
         _ command: [String], _ entries: [String], timeout: Duration? = nil,
         watching work: String? = nil

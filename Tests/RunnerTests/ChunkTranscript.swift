@@ -30,7 +30,7 @@ struct ChunkTranscript {
         }
     }
 
-    /// One string for each member, in the form `CODE CAUSE OUTPUT|ERRORS`.
+    /// One string for each array member, in the form `CODE CAUSE OUTPUT|ERRORS`.
     var results: [String] {
         log.ends.indices.map { position in
             let end = log.ends[position].map { "\($0.exitCode) \($0.cause)" } ?? "no end"

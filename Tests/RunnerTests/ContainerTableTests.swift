@@ -3,7 +3,7 @@ import Testing
 
 @testable import Runner
 
-/// Tests that the table keeps few dispatch queues, since each busy queue uses a thread.
+/// Tests that the container table keeps few dispatch queues, since each busy queue uses a thread.
 @Suite struct ContainerTableTests {
     @Test func `containers that are gone share one queue, and the others keep their own`() {
         let table = ContainerTable()

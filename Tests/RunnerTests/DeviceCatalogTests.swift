@@ -43,7 +43,8 @@ import Testing
         "n/gpu", "0:0=0,nvidia-caps/c1 0:1=0,nvidia-caps/c2 all=0,nvidia-caps/c1,nvidia-caps/c2",
         shared: "255")
 
-    /// A spec for one GPU, with these fields in its device node and its container edits.
+    /// A CDI spec for one GPU; `node` and `edits` are extra fields for its device node and its
+    /// `containerEdits`.
     private static func single(_ node: String, _ edits: String = "") -> String {
         "{cdiVersion: 0.7.0, kind: n/gpu, devices: [{name: 0, containerEdits: "
             + "{deviceNodes: [{\(node)}], \(edits)}}]}"

@@ -71,7 +71,7 @@ extension RunnerBench {
         }
     }
 
-    /// Reads a session's output until `isEnough` accepts it.
+    /// Reads an exec session's output until `isEnough` accepts it.
     func listen(
         _ id: ContainerID, _ key: ExecSessionKey, from place: UInt64 = 0,
         until isEnough: (String) -> Bool

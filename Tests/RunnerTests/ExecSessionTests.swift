@@ -249,14 +249,14 @@ struct ExecSessionTests {
             let id = bench.newID()
             try await bench.start(id, Self.sleeper())
             let started = "sleep 100 & setsid sleep 100 & (setsid sleep 100 &) ; echo ready"
-            // First case: the program exits.
+            // When the exec program exits, the processes that it started must end too.
             let result = try await bench.exec(
                 id, ExecProgram(command: ["sh", "-c", started + "; exit 3"]))
             #expect(result.end == .exited(3) && result.output == "ready\n")
             try await eventually("they are gone") {
                 bench.processes(id).count == 1
             }
-            // Second case: the client closes the session.
+            // Closing the exec session must also end all its processes.
             let key = try await bench.open(
                 id, .program(ExecProgram(command: ["sh", "-c", started + "; sleep 100"])))
             _ = try await bench.listen(id, key) { $0.contains("ready") }

@@ -162,7 +162,7 @@ final class ImageBench: Sendable {
         return digest
     }
 
-    /// Imports an image of plain layers.
+    /// Imports an image with uncompressed layers.
     func image(
         _ name: String, layers: [[UInt8]], configuration: String = "{}"
     ) async throws -> ImageDigest {

@@ -39,7 +39,7 @@ struct LiveSyncTests {
             try await bench.start(id, spec)
         }
 
-        /// Resumes the script, and waits until it reaches this pause.
+        /// Resumes the task's script, and waits until it blocks at the pause with this number.
         func reach(_ pause: Int) async throws {
             let gate = "\(bench.folder)/allowed/\(id)"
             try Files.write([], to: "\(gate)/go\(pause - 1)")
@@ -82,7 +82,8 @@ struct LiveSyncTests {
         }
     }
 
-    /// The listing entry of the marker that flags the stored copy of the file `model` as outdated.
+    /// How a tree's listing shows the marker that flags the stored copy of the file `model` as
+    /// outdated.
     private static let mark = ".magpie/unfinished/model="
 
     @Test(arguments: [false, true])

@@ -65,7 +65,7 @@ import Testing
         let end = start + LogFollowers.delayMax
         #expect(followers.place(in: id, at: end - .nanoseconds(1)) == .beginning)
         #expect(followers.place(in: id, at: end) == nil)
-        // Once the first reader arrives, only its position counts.
+        // Once the first reader arrives, the log is kept from its position, not from the beginning.
         followers.read(chunk(0, 1), of: id, from: .at(.beginning), at: start)
         followers.read(chunk(1, 2), of: id, from: .at(place(1)), at: start)
         #expect(followers.place(in: id, at: start) == place(1))

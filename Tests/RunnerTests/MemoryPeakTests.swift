@@ -13,10 +13,10 @@ import Testing
             // Without `memory.peak`, as in Linux 5.15.
             ([[1, 0, 0], [50, 30, 200], [2, 0, 400]], 80),
             ([[1, 0, 0, 1], [1, 0, 200, 201]], 1),
-            // A spike between two readings.
+            // Memory use spikes between two readings.
             ([[1, 0, 200, 201], [1, 0, 200, 290]], 90),
-            // Cache is dropped, after the kernel's peak was read (this row) or before (the next
-            // row).
+            // The page cache is dropped after the kernel's peak is read (this row), or before (the
+            // next row).
             ([[1, 0, 200, 201], [1, 0, 0, 201], [1, 0, 0, 201]], 1),
             ([[1, 0, 190, 191], [1, 0, 0, 201]], 11),
             // The task is at its memory limit, so the kernel's peak cannot rise any more.

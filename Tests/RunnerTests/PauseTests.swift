@@ -35,7 +35,8 @@ struct PauseTests {
             try await eventually("the program writes") { size > before }
         }
 
-        /// Ends the lease, and returns the file's size once the container is frozen.
+        /// Ends the lease, waits until the container is frozen, and returns the size of the file it
+        /// writes.
         func freeze(in bench: RunnerBench) async throws -> UInt64 {
             bench.arm(for: PauseNews.lead + .milliseconds(200))
             return try await stands(in: bench)
@@ -51,7 +52,7 @@ struct PauseTests {
             return size
         }
 
-        /// Gives a command, and waits for its answer.
+        /// Sends the container a pause or resume command, and waits for the runner's answer.
         func answer(to command: ContainerCommand, in bench: RunnerBench) async throws -> PauseNews?
         {
             var news: [PauseNews] = []

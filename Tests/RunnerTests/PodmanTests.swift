@@ -29,7 +29,7 @@ struct PodmanTests {
         return Set(lines.filter { line in !Self.names.contains { line.hasPrefix($0) } })
     }
 
-    /// Runs the same script in the same root file system under podman's defaults.
+    /// Runs a script in the root file system `root`, under podman's defaults.
     private func underPodman(
         _ script: String, root: String, _ bench: RunnerBench
     ) throws -> String {

@@ -8,7 +8,8 @@ import Testing
 
 /// No task may run under a container runtime that leaves read-only mounts writable.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ReadOnlyMountTests {
-    /// A runtime that reports a version and, like crun before 1.4, ignores `rro`.
+    /// Fakes a runtime that reports `version` and, like crun before 1.4, ignores `rro` (recursive
+    /// read-only) on mounts.
     private func careless(_ version: String, in folder: TemporaryFolder) throws -> String {
         let script = """
             #!/bin/sh

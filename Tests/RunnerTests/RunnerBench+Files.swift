@@ -12,7 +12,7 @@ import Testing
 extension RunnerBench {
     var blobs: BlobStore { runner.images.blobs }
 
-    /// Stores what a shell script makes in an empty folder.
+    /// Runs a shell script in an empty folder, and stores the resulting files as a tree.
     func upload(_ script: String) throws -> FileTree {
         defer { Files.remove("\(folder)/upload") }
         return try upload(script, in: "\(folder)/upload")

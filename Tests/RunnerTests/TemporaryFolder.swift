@@ -15,7 +15,7 @@ final class TemporaryFolder: Sendable {
     }
 
     deinit {
-        // This also removes directories without write permission.
+        // `Tree.remove` also removes directories without write permission.
         try? Tree.remove(Array(path.utf8))
     }
 }

@@ -21,8 +21,8 @@ struct TrialTests {
             }
             #expect(failure.code == 125)
             try await bench.leavesNothing(id)
-            // The test container that the runner created to assign the blame must leave nothing
-            // behind either.
+            // The runner created a trial container to learn whether the task or the node is at
+            // fault. That container must be cleaned up too.
             let places = ["bundles", "exits", "runtime"].map {
                 "\(bench.runner.configuration.runDirectory)/\($0)"
             }

@@ -7,7 +7,7 @@ import Testing
 
 @testable import Runner
 
-/// What a task finds in `/work`, and how its creation fails.
+/// What a task finds in `/work`, and how creating its container can fail.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WorkInputTests {
     private static let job = #"printf '#!/bin/sh\necho sent $PWD\n' >job; chmod 755 job"#

@@ -36,7 +36,7 @@ struct WorkerTests {
         + (Files.exists("/usr/bin/mpirun.openmpi")
             ? ["mpirun.openmpi --allow-run-as-root --oversubscribe --mca plm isolated -np 2"] : [])
 
-    /// A script that saves a checkpoint more slowly than mpirun waits before it kills a worker.
+    /// A script whose checkpoint takes longer to save than mpirun's grace period for its workers.
     private static let slowSave = "echo half >ckpt/step; sleep 3; echo saved; echo 2 >ckpt/step"
 
     /// Starts two workers that run their scripts and then wait, and returns once the runner has

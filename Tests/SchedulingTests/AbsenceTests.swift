@@ -68,7 +68,7 @@ import Testing
         let status = try #require(pair.nodes[0].task(AbsenceTests.task))
         #expect(status.state == .running && status.nodeName == "node0")
     }
-    /// Peers may name the dead leader until they learn of its successor.
+    /// Peers may report the dead node as leader until they learn of its successor.
     @Test func `a dead node is not shown as the lock's leader`() throws {
         var pair = try JoiningPair.working { $1.profile = .local }
         let bootstrapNode = pair.nodes[0].id

@@ -152,7 +152,8 @@ import Testing
         cluster.submit(1, array)
         cluster.submit(2, cluster.delayed(by: 600, on: 1))
         cluster.run(for: ClockAgreement.pollInterval * 1.5)
-        // Two polls, in each of which three nodes exchange a question and an answer with two peers.
+        // Expect two clock polls, in each of which three nodes exchange a request and a reply with
+        // two peers.
         #expect(count == 2 * 3 * 2 * 2)
         for number: UInt64 in [1, 2] { _ = cluster.reply(0, .cancel(FileCluster.task(number))) }
         cluster.run(for: .seconds(10))

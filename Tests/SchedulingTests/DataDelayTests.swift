@@ -169,8 +169,8 @@ import Testing
         #expect(try cluster.node(2) { $0.executor.supervisor.claims().count } == 8)
     }
 
-    /// Each array member runs for only a second, so with `parallelMax` 2 none is queued for as long
-    /// as a node without the data delays its claim.
+    /// Each array member runs for only a second. With `parallelMax` 2, no single one is queued long
+    /// enough to outlast the claim delay of a node that lacks the data.
     @Test(arguments: [(parallelMax: 1, spreads: false), (2, true), (4_096, true)])
     func `an array spreads when the nodes with its data do not keep up`(
         parallelMax: Int, spreads: Bool

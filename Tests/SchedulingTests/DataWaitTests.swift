@@ -9,7 +9,8 @@ import Testing
 @testable import Reports
 @testable import Table
 
-/// A node without a task's data waits for minutes, but only while a node with the data can take the task.
+/// A node that lacks a task's data delays its claim by minutes, but only while a node with the data
+/// can run the task.
 @Suite struct DataWaitTests {
     /// A tree that takes 200 s to fetch.
     private let tree = FileTree(

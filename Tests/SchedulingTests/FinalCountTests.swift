@@ -37,7 +37,7 @@ import Testing
         try #require(kind == .failed)
     }
 
-    /// Expects that member 3 was canceled individually, and the others with the array.
+    /// Expects that array member 3 was canceled individually, and the others with the array.
     private func expectEnd(at index: Int, _ cluster: FileCluster) throws {
         let status = try cluster.status(id, at: index)
         #expect(status.state == .canceled && !status.isUnconfirmed)

@@ -11,8 +11,8 @@ import Testing
 /// How long the cluster waits for a paused attempt, and what ends that wait.
 @Suite struct PatienceTests {
     private static let first = FileCluster.task(1)
-    /// The longest extra wait beyond the patience, for lease expiry, election and stealing, with 5
-    /// s leases.
+    /// The longest time that lease expiry, an election and stealing add to a task's patience, with
+    /// 5 s leases.
     private static let slack: Duration = .seconds(10)
 
     private func expectMove(of attempt: FileCluster.Attempt, in cluster: FileCluster, after: Int) {

@@ -224,7 +224,8 @@ import Testing
     }
 }
 
-/// What happens to a victim and its device between the decision and the next attempt.
+/// What happens to a preempted task and its device from the decision to preempt until its next
+/// attempt.
 @Suite struct PreemptedAttemptTests {
     private static let device = Device(resource: "gpu", name: "a/gpu=0")
     private let victim = FileCluster.task(1)

@@ -60,8 +60,8 @@ import Testing
         let low = QueueKey(submitter: submitter, priority: -3)
         node.offer(700, ana)
         node.offer(700, low)
-        // Ageing raises a waiting priority by one every 16 claims. Priority -3 is thus served every
-        // three to four such steps, since each wait includes a partial step.
+        // Ageing raises a waiting line's priority by one every 16 claims. The line with priority -3
+        // is thus served every three to four ageing steps, since each wait includes a partial step.
         let served = node.serve(640, every: .seconds(10))
         #expect((9...10).contains(served.count { $0 == low }))
     }
@@ -107,8 +107,8 @@ import Testing
 
     // MARK: Many nodes
 
-    /// The queues from which a sample of 1,000 nodes would take a task at the same moment, in a
-    /// cluster with 1,000 claims a second.
+    /// The lines from which nodes would each take a task at the same moment, sampled from a cluster
+    /// with 1,000 nodes and 1,000 claims a second.
     private func choices(held: [QueueKey: Int], _ offer: (QueueNode) -> Void) -> [QueueKey] {
         let ids = (0..<1_000).map { NodeID(Wide128(high: 0, low: $0)) }
         var shares = ClusterShares(capacity: QueueNode.cores(4_000))

@@ -12,7 +12,8 @@ import Testing
         let cluster: FileCluster
         private var ended: Set<ContainerID> = []
 
-        /// Each GPU, or each node without any, has room for one member.
+        /// Makes a cluster with room for one array member per GPU, or per node if there are no
+        /// GPUs.
         init(nodes: Int, gpus: UInt32 = 0) throws {
             cluster = try FileCluster(nodes) { _, configuration in
                 guard gpus > 0 else { return }
@@ -30,8 +31,8 @@ import Testing
             cluster.run(for: .seconds(1))
         }
 
-        /// For `seconds`, ends every member that starts on these nodes (or only on `gpu`), and
-        /// returns how many it ended.
+        /// For `seconds`, ends every array member that starts on these nodes (or only on `gpu`),
+        /// and returns how many it ended.
         func end(on nodes: [Int], gpu: String? = nil, code: Int32 = 1, seconds: Int) -> Int {
             let before = ended.count
             var outputs = AttemptOutputs()
@@ -57,8 +58,8 @@ import Testing
         }
     }
 
-    /// How many members fail before a node backs off, allowing for one more that it claims while
-    /// the last failure is being stored.
+    /// How many array members fail before a node backs off; the node may claim one more while the
+    /// last failure is being stored.
     private let streak = QuickFailures.streakMin...QuickFailures.streakMin + 1
 
     @Test func `a failing node tries one member after each backoff, which doubles`() throws {

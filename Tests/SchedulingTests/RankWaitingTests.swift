@@ -25,7 +25,7 @@ import Testing
         return spec
     }
 
-    /// Task 2 fills node 1, and task 1 waits for both nodes.
+    /// A cluster in which task 2 fills node 1, and task 1 waits because it needs both nodes.
     private func waiting(timeout: Int?) throws -> (FileCluster, blocker: FileCluster.Attempt) {
         let cluster = try FileCluster.forRanks(2)
         let blocker = try cluster.launch(whole(on: 1, timeout: timeout), as: FileCluster.task(2))

@@ -100,9 +100,9 @@ import Testing
         #expect(busy.runs.map(\.spec.submitter) == ["ben", "ana", "ana"])
     }
 
-    /// Of the two later tasks, only cy's may overtake ana's large task.
+    /// Of the two later tasks, only user cy's may overtake user ana's large task.
     ///
-    /// Submitter cy runs nothing, whereas ben already uses more of the cluster than ana.
+    /// User cy runs nothing, whereas user ben already uses more of the cluster than ana.
     @Test(.slow) func `a later task of a batch does not overtake the large one either`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(on: 1))

@@ -109,7 +109,7 @@ import Testing
 
     // MARK: Each policy
 
-    /// How a policy's wait changes while the load grows.
+    /// A test case: whether a steal policy's wait rises with the node's load.
     struct Direction: Sendable, CustomTestStringConvertible {
         var name: String
         var isRising: Bool

@@ -176,7 +176,7 @@ extension StealQueue {
             let chosen = plain.tasks.indices.randomElement(using: &random)
             switch Int.random(in: 0..<16, using: &random) {
             case 0..<9:
-                // Long runs of large tasks, with few small ones.
+                // Insert mostly large tasks, so that the few small ones are far apart in the queue.
                 let resources = amount(below: step % 64 == 0 ? 4 : 9)
                 queue.insert(
                     task(step), resources: resources, at: now,

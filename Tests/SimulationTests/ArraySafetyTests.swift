@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Simulations of arrays and dependent tasks must cover every path and catch every mutation.
+/// Simulations of arrays and dependent tasks must reach every code path and catch every mutation.
 @Suite(.slow) struct ArraySafetyTests {
     /// A small simulation whose seed reaches the case under test.
     struct Run: Sendable {

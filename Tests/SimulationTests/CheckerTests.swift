@@ -6,7 +6,7 @@ import Testing
 
 @testable import Reports
 
-/// Feeds each check a violation that it must detect.
+/// Feeds each of the simulator's safety checks a violation that it must detect.
 @Suite struct CheckerTests {
     private let task = TaskID(Wide128(high: 0, low: 1))
 

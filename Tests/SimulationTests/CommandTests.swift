@@ -16,7 +16,7 @@ import Testing
     private static let folder = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
         .deletingLastPathComponent()
 
-    /// A study that is there in every checkout.
+    /// The path of a study file from the repository.
     private static let studyFile = StudyCatalog.files[0].path
     /// A study with 24 runs for each seed, on machines with four cores.
     private static let small =
@@ -48,11 +48,11 @@ import Testing
         #expect(summary(first.output)?.contains("trace ") == true)
     }
 
-    /// Seeds that once showed these bugs.
+    /// Regression tests for seeds that once revealed bugs.
     ///
-    /// 1861: a session keeps a forfeited claim. 1203: a stale node cancels a member that has run.
-    /// 126: a restarted sole voter with a fast clock reaches no peer. 256: a member that resumed
-    /// from a checkpoint keeps its row.
+    /// 1861: a session keeps a claim that its node gave up. 1203: a stale node cancels an array
+    /// member that has run. 126: a restarted sole voter with a fast clock reaches no peer. 256: an
+    /// array member that resumed from a checkpoint keeps its row.
     @Test(.slow, arguments: ["1861", "1203", "126", "256"])
     func `a seed that has shown a fault is clean`(seed: String) async throws {
         let options = [
@@ -77,7 +77,7 @@ import Testing
         #expect(try await simulate(["run"] + options).code == 0)
     }
 
-    /// Seeds that once showed these bugs.
+    /// Regression tests for seeds that once revealed bugs.
     ///
     /// 812300011: a stale node shortens the wait for inputs. 930120057: a preempted task that has
     /// exited is also killed for its memory. 930120177: a task has its parent's outputs, but no

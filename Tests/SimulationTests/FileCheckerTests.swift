@@ -5,7 +5,7 @@ import Testing
 
 @testable import Reports
 
-/// Gives the simulator's checks of outputs and history cases that they must either detect or allow.
+/// Tests the simulator's checks of outputs and task history, with valid and invalid cases.
 @Suite struct FileCheckerTests {
     private static let task = TaskID(Wide128(high: 0, low: 1))
     private static let second: Int64 = 1_000_000_000
@@ -33,7 +33,7 @@ import Testing
     /// attempt 2's result.
     struct Shown: Sendable {
         var state = TaskState.complete
-        /// The attempt whose outputs each node shows, in turn.
+        /// For each node, the number of the attempt whose outputs it shows.
         var outputs: [UInt8?]
         var storingSeconds: Int64 = 1
         var isFromRow = false

@@ -4,7 +4,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Simulations in which most tasks have files must cover every path and catch every mutation.
+/// Simulations in which most tasks have files must reach every code path and catch every mutation.
 @Suite(.slow) struct FileSafetyTests {
     private static func scenario(
         _ seed: UInt64, nodes: Int, tasks: Int, faults: [FaultKind], seconds: Int
@@ -110,8 +110,7 @@ import Testing
         var testDescription: String
         var faults: [FaultKind] = []
         var seconds = 15
-        /// A seed that covers all paths; later seeds are tried if code changes have altered the
-        /// run.
+        /// A seed that reaches all code paths; later seeds are tried if code changes alter the run.
         var seed: UInt64 = 1
         var paths: Set<FileActivity>
         var adjust: @Sendable (inout Scenario) -> Void = { _ in }

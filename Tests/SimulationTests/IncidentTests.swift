@@ -61,8 +61,8 @@ import Testing
             #expect(result[.reruns] > 0)
             requests += result[.lockRequests] / 6
         }
-        // The measured value is 1.9. It would be 2.9 if all nodes asked for a lost machine's tasks
-        // as soon as it looked dead.
+        // This test measures 1.9 lock requests per task. It would be 2.9 if all nodes asked for a
+        // lost machine's tasks as soon as it looked dead.
         #expect(requests < 2.4, "\(requests)")
     }
 

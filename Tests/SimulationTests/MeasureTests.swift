@@ -202,7 +202,8 @@ import Testing
             return run.result(FairnessStudy()).measures[.convergence]
         }
         #expect(near(convergence(from: 20, to: 20), 6))
-        // Convergence is the time from the disturbance's end until the state before it is regained.
+        // Convergence is the time from the disturbance's end until the cluster is back in its
+        // earlier state.
         #expect(near(convergence(from: 20, to: 22), 4))
         #expect(near(convergence(from: 20, to: 30), 0))
         run.disturbance = 38 * MeasureTests.second...38 * MeasureTests.second

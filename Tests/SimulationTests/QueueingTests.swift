@@ -40,7 +40,8 @@ import Testing
     @Test func `the interval is wider when compared with a mean of few runs`() {
         let exact = Estimate(samples: [9, 10, 11], confidence: 0.95)
         let single = Estimate(samples: [9, 10, 11], confidence: 0.95, runsCompared: 1)
-        // The half width grows with √(1/3 + 1) instead of √(1/3), so it doubles.
+        // The confidence interval's half width scales with √(1/3 + 1) instead of √(1/3), so it
+        // doubles.
         #expect(abs(single.halfWidth - 2 * exact.halfWidth) < 1e-9)
     }
 
@@ -187,7 +188,7 @@ import Testing
         var random = SeededGenerator(seed: 1)
         let outcome = RumourMongering(siteCount: 2, patience: 3).run(using: &random)
         #expect(outcome.residue == 0)
-        // One message spreads the rumour, and each site then sends three in vain: 3.5 per site.
+        // One message spreads the rumour, and both nodes then send three redundant ones: 3.5 each.
         #expect(outcome.traffic == 3.5)
     }
 }

@@ -31,7 +31,7 @@ import Testing
             + "1 1 1 -1 \(after) -1\n"
     }
 
-    /// The trace on two nodes of four cores and 1 GiB.
+    /// Loads a workload trace into a study of two nodes with four cores and 1 GiB each.
     private func trace(_ text: String, _ settings: [String: String] = [:]) throws -> StudyTrace {
         var study = FairnessStudy(seed: 1, nodeCount: 2, taskCount: 1, load: 0.5)
         (study.tracePath, study.memoryPerNode) = ("a.swf", ByteCount(1 << 30))

@@ -41,8 +41,8 @@ import Testing
             #expect(result.violation == nil)
             return try #require(result.measures[.fetched]) * 30 / Double(1 << 30)
         }
-        // The policy that ignores data locality may fetch each of the six data sets to up to three
-        // more nodes.
+        // The second policy ignores data locality, so it may copy each of the six data sets to up
+        // to three more nodes.
         #expect(fetched[0] <= 1 && (6...18).contains(fetched[1].rounded()))
     }
 }

@@ -32,10 +32,10 @@ import Testing
     }
 
     @Test func `the ideal wait is that of the textbook's queues`() {
-        // M/M/1: ρ / (1 − ρ).
+        // An M/M/1 queue's mean wait at load ρ is ρ / (1 − ρ) service times.
         #expect(isClose(Statistics.idealWait(servers: 1, load: 0.5), 1))
         #expect(isClose(Statistics.idealWait(servers: 1, load: 0.8), 4))
-        // M/M/2: ρ² / (1 − ρ²).
+        // An M/M/2 queue's mean wait at load ρ is ρ² / (1 − ρ²) service times.
         #expect(isClose(Statistics.idealWait(servers: 2, load: 0.5), 1.0 / 3))
         #expect(isClose(Statistics.idealWait(servers: 2, load: 0.8), 0.64 / 0.36))
         #expect(Statistics.idealWait(servers: 3, load: 0) == 0)

@@ -73,8 +73,8 @@ import Testing
         #expect(quick.costs.denials == eager.costs.denials)
     }
 
-    /// The results differ slightly, because with free room and a backlog longer than the scan
-    /// window, nodes scan more often in eager mode.
+    /// Eager mode delivers every update to every node, so nodes with free room and a backlog longer
+    /// than the scan window scan more often, and results differ slightly.
     @Test(.slow) func `with a long backlog, lazy and eager runs are close`() throws {
         let setting = Setting(nodes: 20, cpus: "0.1", bursts: true)
         let study = try setting.study()
@@ -87,8 +87,8 @@ import Testing
         }
     }
 
-    /// The results differ slightly, because in eager mode a node sees another user's new backlog
-    /// sooner.
+    /// Eager mode delivers every update to every node, so a node sees another user's new backlog
+    /// sooner, and results differ slightly.
     @Test(.slow) func `with users of unequal tasks, lazy and eager runs are close`() throws {
         let setting = Setting(load: 2, users: "large(share=4,cpus=3),light")
         let study = try setting.study()
@@ -192,7 +192,7 @@ import Testing
             let all = (0..<nodes).map { delays.delay(pattern, from: nodes / 2, to: $0) }
             #expect(all[nodes / 2] == 0)
             #expect(all.count { $0 == 0 } == 1)
-            // Each hop reaches four times as many nodes, and the tree may need one hop more.
+            // Each hop of the broadcast tree reaches four times as many nodes; allow one extra hop.
             let steps: Int64 = nodes > 9 ? 5 : 1
             #expect((all.max() ?? 0) <= min(delays.longest, steps * 600_000))
         }

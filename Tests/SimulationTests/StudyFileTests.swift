@@ -113,7 +113,7 @@ import Testing
     }
 
     struct Refused: Sendable, CustomTestStringConvertible {
-        /// The text in the example to replace with `into`.
+        /// The text in the sample study file that the test replaces with `into`.
         var line: String
         var into: String
         var reason: String

@@ -9,7 +9,7 @@ import Testing
 
 /// Reports: numbers, page and plots of a small study from end to end.
 @Suite struct StudyReportTests {
-    /// A plan whose names would be markup if they were not escaped.
+    /// A study plan whose names contain HTML characters, to test escaping.
     static let plan: StudyPlan = {
         var plan = StudyPlan(
             title: "Bold <b> & \"quoted\"", question: "First.\nSecond.",

@@ -25,8 +25,8 @@ import Testing
         var study = SwimStudy(nodeCount: 80, seed: 3)
         study.eventCount = 20
         let more = try #require(study.rows(of: .leaves).first)
-        // A leaving node notifies 64 peers directly. Of 80 nodes, fifteen thus depend on gossip for
-        // the first departure, and none for the last.
+        // A leaving node notifies 64 peers directly. So when the first of 80 nodes leaves, fifteen
+        // depend on gossip; by the last departure, none does.
         #expect(more.theory.map { (0.04...0.05).contains($0) } == true)
         #expect(more.verdict != .missed)
     }

@@ -4,7 +4,8 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// Simulations with schedules, start times and wrong clocks must cover every path and mutation.
+/// Simulations with schedules, start times and wrong clocks must reach every code path and catch
+/// every mutation.
 @Suite(.slow) struct TimeSafetyTests {
     /// Small scenarios with consecutive seeds from `seed`; the later seeds are fallbacks for when
     /// code changes alter the runs.

@@ -6,7 +6,7 @@ import Testing
 @Suite struct WorkloadTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var arrivals: Arrivals
-        /// The mean of squared gaps, over the squared mean gap.
+        /// The mean square of the gaps between arrivals, divided by the square of their mean.
         var secondMoment: Double
         var testDescription: String { arrivals.text }
     }
@@ -71,7 +71,7 @@ import Testing
         try study.set("node_memory", to: "16G")
         try study.set("memory", to: "8G")
         let workload = Workload(study)
-        // Two tasks use all of a machine's memory, although it has four cores.
+        // Memory limits each machine to two tasks at once, although it has four cores.
         let held = workload.tasks.reduce(0.0) { $0 + Double($1.service) } / 2
         #expect(abs(held / (10 * Double(workload.lastSubmission)) - 0.5) < 0.03)
     }

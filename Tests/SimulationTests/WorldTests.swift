@@ -198,8 +198,8 @@ import Testing
             copies += report.counts.incidents[.clone] ?? 0
             checked += report.counts.acknowledgements
         }
-        // With more duplicates than runs, some run must have started a second duplicate node, which
-        // destroys the first duplicate's disk.
+        // More duplicate nodes than simulation runs means that some run started a second duplicate,
+        // which destroys the first one's disk.
         #expect(copies > 4)
         #expect(checked > 200)
     }

@@ -244,7 +244,7 @@ import Testing
 }
 
 extension TaskTable {
-    /// The chunks of an array that have an entry on a page, in rising order.
+    /// The chunks of an array that are listed on a result page, in ascending order.
     fileprivate func pagedChunks(of array: TaskID) -> [ClosedRange<Int>] {
         let count = record(array)?.spec.array?.chunkCount ?? 0
         var ranges: [ClosedRange<Int>] = []

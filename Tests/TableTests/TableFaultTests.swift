@@ -39,7 +39,7 @@ import Testing
         for token in 9...100 as ClosedRange<UInt64> { bench.attempt(1, token: token, at: 0) }
         bench.persistAll(0)
         bench.packets = []
-        // Replica 1 asks for the changes it lacks. Of the reply it gets only the dots without
+        // Replica 1 asks for the changes it lacks. Only the reply's obsolete dots arrive, not its
         // records, and then replica 0 is lost.
         let page = DotPage(set: bench.replicas[1].table.writes.context)
         bench.step(

@@ -9,7 +9,7 @@ struct TableOutbox: Sendable {
         /// How many more hops these changes are forwarded.
         private(set) var hops: UInt8 = 0
 
-        /// The lane's tasks, in the order in which they were changed.
+        /// The tasks with a delta waiting to be pushed, in the order in which they were changed.
         var ids: [TaskID] { order.filter { deltas[$0] != nil } }
 
         var isEmpty: Bool { deltas.isEmpty }
@@ -49,7 +49,7 @@ struct TableSubmission: Sendable {
     var isOnOwnDisk = false
     var isOwnDiskRefused = false
     var holders: Set<NodeID> = []
-    /// How many resend checks have found too few copies.
+    /// How many resend checks have found the submission on too few disks.
     var looks = 0
     /// The number of the periodic check at which the submission is next resent.
     ///
@@ -58,7 +58,8 @@ struct TableSubmission: Sendable {
 
     var copies: Int { (isOnOwnDisk ? 1 : 0) + holders.count }
 
-    /// Schedules a resend: with exponential backoff, or at the next check if `isWhole` is false.
+    /// Schedules a submission's resend: with backoff if it was pushed to all chosen peers, else at
+    /// the next check.
     mutating func wasPushed(toAll isWhole: Bool) {
         nextPush = isWhole ? max(2, 2 * looks) : min(nextPush, looks + 1)
     }
@@ -69,16 +70,16 @@ struct CopyBudget: Sendable {
     private var leftBytes = 0
     private var end = Instant.zero
 
-    /// Refills the budget once its interval is over.
+    /// Refills the byte budget for resends once its interval is over.
     mutating func renew(at now: Instant, for interval: Duration) {
         guard end <= now else { return }
         leftBytes = TableConfiguration.copiesSizeBytesMax
         end = now + interval
     }
 
-    /// Spends the budget on up to `count` copies.
+    /// Spends the byte budget on resending a submission to up to `count` peers.
     ///
-    /// - Returns: How many copies it covered.
+    /// - Returns: How many sends the budget covered.
     mutating func take(_ count: Int, sizeBytes: Int) -> Int {
         let paid = min(count, leftBytes / sizeBytes)
         leftBytes -= paid * sizeBytes
@@ -93,7 +94,7 @@ struct TablePart: Sendable {
     private(set) var count = 0
     private var content = ByteWriter()
 
-    /// Adds a delta unless it does not fit; the first one always does.
+    /// Adds a delta if it fits in the message; the first delta is always added.
     mutating func add(_ delta: TaskDelta, sizeBytesMax: Int) -> Bool {
         let bytes = delta.encoded
         guard

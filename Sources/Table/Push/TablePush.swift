@@ -51,7 +51,7 @@ struct TablePush: Sendable {
         return true
     }
 
-    /// A lane's deltas; the whole record replaces a delta that exceeds the decoding limits.
+    /// The deltas in `lane`; one over the decoding limits is replaced by its whole record.
     private func deltas(in lane: TableOutbox.Lane, _ table: TaskTable) -> [TaskDelta] {
         lane.ids.compactMap { id in
             guard let delta = lane.deltas[id] else { return nil }
@@ -59,8 +59,8 @@ struct TablePush: Sendable {
         }
     }
 
-    /// Forwards a push to its span, replacing only its header of `headSizeBytes` bytes; the
-    /// receivers send no acks.
+    /// Forwards a push to the range of nodes in `span`, replacing only its header of
+    /// `headSizeBytes` bytes; the receivers send no acks.
     func pass(_ bytes: [UInt8], after headSizeBytes: Int, on span: PushSpan, _ io: inout TableIO) {
         for (peer, reach) in io.heads(of: span) {
             io.send(TableMessage.pushHead(0, reach) + bytes[headSizeBytes...], to: peer)
@@ -110,7 +110,8 @@ struct TablePush: Sendable {
         nextResend = nextResend ?? io.now + io.configuration.resendInterval
     }
 
-    /// The new tasks that need more acks than a broadcast yields, as only direct receivers ack.
+    /// The new tasks that need more copies than a broadcast confirms, since only its direct
+    /// receivers acknowledge it.
     private func needingMoreThanHeads(in deltas: [TaskDelta]) -> [TaskID] {
         deltas.filter { delta in
             let wanted = submissions[delta.id]?.wantedCopies ?? 0
@@ -120,8 +121,8 @@ struct TablePush: Sendable {
 
     /// Pushes submissions to peers that have not acknowledged them.
     ///
-    /// Sends to one peer per missing copy plus a few spares, or to all peers if they are few.
-    /// Copies over the budget wait for the next check.
+    /// Sends to one peer per missing copy plus a few spares, or to all peers if they are few. Sends
+    /// that exceed `copyBudget` wait for the next resend check.
     private mutating func seekCopies(of ids: [TaskID], _ table: TaskTable, _ io: inout TableIO) {
         guard !ids.isEmpty else { return }
         copyBudget.renew(at: io.now, for: io.configuration.resendInterval)
@@ -250,7 +251,7 @@ struct TablePush: Sendable {
 }
 
 extension TableIO {
-    /// A receiver of a push, and how far it forwards it.
+    /// A peer that receives a push, and how far that peer forwards the push.
     fileprivate typealias Target = (peer: NodeID, reach: PushReach)
 
     fileprivate var hasFewPeers: Bool { peers.count <= TableConfiguration.directPeersMax }
@@ -275,7 +276,7 @@ extension TableIO {
         }
     }
 
-    /// `count` random peers, or all peers if they are few.
+    /// `count` random peers, or all peers in a small cluster.
     fileprivate mutating func somebody(_ count: Int) -> [NodeID] {
         guard !hasFewPeers else { return peers }
         var chosen: [NodeID] = []

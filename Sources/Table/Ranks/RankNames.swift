@@ -7,7 +7,7 @@ package import Model
 package struct RankNames: Hashable, Sendable {
     private let task: TaskID
 
-    /// Derives the names for a task.
+    /// Prepares to derive the identifiers of a task's ranks.
     package init(task: TaskID) {
         self.task = task
     }
@@ -22,7 +22,7 @@ package struct RankNames: Hashable, Sendable {
         BirthDot(origin: BootID(hash(0).high), sequence: UInt64(number))
     }
 
-    /// Whether a submission is valid for an ID: a rank must have its derived ID and dot.
+    /// Whether a submission is valid for `id`: a rank's ID and dot must derive from its task.
     static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
         guard let part = submission.spec.ranks?.part else { return true }
         let names = RankNames(task: part.task)

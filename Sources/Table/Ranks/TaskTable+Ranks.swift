@@ -11,10 +11,10 @@ extension TaskRecord {
     /// The latest roster that rank 0 has written.
     package var roster: Roster? { content.roster?.content }
 
-    /// The numbers of this task's other ranks; none for any other record.
+    /// The task's rank numbers above 0; empty unless this is rank 0 of a task with `--nodes`.
     package var otherRanks: Range<Int> { 1..<(spec.leadsRanks ? spec.rankCount : 1) }
 
-    /// Whether the task won't rerun if rank 0 is lost; a node then needs no room to close it.
+    /// Whether losing rank 0 ends the task; a node then needs no free capacity to close the task.
     package var endsWithRankZero: Bool {
         guard spec.leadsRanks, state != .queued, let row = latestAttempt else { return false }
         return !spec.runsAgain(after: .loss, row.count)
@@ -26,7 +26,7 @@ extension TaskRecord {
     /// The attempt with this token.
     package func row(_ token: FencingToken) -> AttemptRow? { attempts.last { $0.token == token } }
 
-    /// This rank's row for an attempt of its task: the row that started, or else the last.
+    /// This rank's row that belongs to rank 0's `attempt`: one that started, or else the last.
     ///
     /// There may be several, since a node with a stale table may claim an ended rank again.
     package func row(serving attempt: FencingToken) -> AttemptRow? {
@@ -34,7 +34,7 @@ extension TaskRecord {
             ?? attempts.last { $0.reason.rankZero == attempt }
     }
 
-    /// The submission of one of this task's other ranks.
+    /// The submission for this task's rank `number`, which is above 0.
     ///
     /// It omits variables, dependencies and checkpoint, which the rank's node reads from the task's
     /// record. Only rank 0 decides when the rank runs.
@@ -73,19 +73,19 @@ extension TaskTable {
         }
     }
 
-    /// The record of a rank other than 0, if it is here.
+    /// The record of a rank other than 0, if this table has it.
     package func rank(_ number: Int, of task: TaskID) -> TaskRecord? {
         tasks[RankNames(task: task).id(of: number)].flatMap {
             $0.spec.owningTask == task ? $0 : nil
         }
     }
 
-    /// The records of a task's other ranks that this table has.
+    /// The records that this table has of a task's ranks above 0.
     package func ranks(of task: TaskRecord) -> [TaskRecord] {
         task.otherRanks.compactMap { rank($0, of: task.id) }
     }
 
-    /// Whether a rank was collected, or somebody has submitted a task under its ID.
+    /// Whether a rank's record was collected, or an unrelated task was submitted under its ID.
     package func isGone(rank number: Int, of task: TaskID) -> Bool {
         let names = RankNames(task: task)
         guard let record = tasks[names.id(of: number)] else {

@@ -13,7 +13,7 @@ package struct AttemptRow: Hashable, Sendable {
         case starting = 2
         /// The program runs.
         case running = 3
-        /// The result is unknown. A late report of the real result outranks this.
+        /// The attempt's result is unknown; a late report of the real result wins in a merge.
         case lost = 4
         /// A user canceled the attempt.
         case canceled = 5
@@ -52,11 +52,11 @@ package struct AttemptRow: Hashable, Sendable {
     private var times: UInt8 = 0
     /// The session that made the claim.
     package var session: SessionID
-    /// The holder.
+    /// The node that claimed the task for this attempt.
     package var node: NodeID
     /// The task's number of attempts so far; includes this one unless it never ran.
     package var count = AttemptCount.first
-    /// The process's exit, once there is one.
+    /// The process's exit status; `nil` until it exits.
     package var exit: ExitStatus?
     /// Why the attempt is in this phase; may be empty.
     package var reason: OutcomeReason {
@@ -101,7 +101,7 @@ package struct AttemptRow: Hashable, Sendable {
         var unknownTail: [UInt8] = []
     }
 
-    /// Makes a row.
+    /// Makes an attempt's row, without timestamps or a result.
     package init(token: FencingToken, session: SessionID, node: NodeID, phase: Phase) {
         self.token = token
         self.session = session
@@ -155,7 +155,7 @@ extension AttemptRow.Phase {
 }
 
 extension TaskOutcome.Kind {
-    /// The phase of an attempt that ends its task in this way.
+    /// The attempt phase that corresponds to this task outcome.
     package var phase: AttemptRow.Phase {
         switch self {
         case .lost: .lost

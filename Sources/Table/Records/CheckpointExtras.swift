@@ -2,10 +2,10 @@ package import Model
 
 /// A task's checkpoints that are excluded from automatic resume, and its latest remark.
 ///
-/// Both only grow. Release 0.3.0 merges this unknown field by keeping the larger encoding, so a
-/// merge here must never yield a smaller one.
+/// Both only grow. Release 0.3.0 does not know this field, and merges it by keeping the larger
+/// encoding, so a merge here must never yield a smaller one.
 package struct CheckpointExtras: Hashable, Sendable {
-    /// A notice to the user about a checkpoint, and its attempt.
+    /// A notice to the user about a checkpoint, with the token of the attempt that it concerns.
     package struct Remark: Hashable, Sendable {
         var token: FencingToken
         var remark: CheckpointRemark
@@ -41,13 +41,13 @@ package struct CheckpointExtras: Hashable, Sendable {
 }
 
 extension CheckpointExtras: WireCodable {
-    /// Writes the remark, then the set-aside checkpoints without a count.
+    /// Writes the remark, then the checkpoints excluded from automatic resume, without a count.
     package func encode(into writer: inout ByteWriter) {
         writer.bool(remark != nil)
         writer.raw((remark?.bytes ?? []) + setAside.flatMap(\.bytes))
     }
 
-    /// Reads the remark and the set-aside checkpoints, checking size limits.
+    /// Reads the remark and the checkpoints excluded from automatic resume, checking size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         if try reader.bool() {
             let token = try FencingToken(ordered: &reader)
@@ -100,7 +100,7 @@ extension SetAsideCheckpoint {
 }
 
 extension FencingToken {
-    /// An encoding whose byte order matches the order of tokens.
+    /// The fencing token as bytes that sort in the same order as tokens do.
     var orderedBytes: [UInt8] {
         var writer = ByteWriter()
         writer.fixed64(UInt64(generation))

@@ -5,16 +5,16 @@ package import Model
 /// Stored in the record because attempt rows are merged whole: in a row, a checkpoint could be
 /// replaced by an older one, or vanish with the row of a lost node.
 package struct CheckpointRegister: Hashable, Sendable {
-    /// A record that taking a checkpoint was tried, but stored nothing.
+    /// A record of a checkpoint that was attempted but not stored.
     package struct Note: Hashable, Sendable {
-        /// The attempt that the note is about.
+        /// The fencing token of the attempt whose checkpoint was not stored.
         package var token: FencingToken
-        /// The try's sequence number, from the same counter as checkpoints.
+        /// The unstored checkpoint's sequence number; stored checkpoints use the same counter.
         var sequence: UInt64
-        /// Why the try failed; release 0.3.0 writes `nil` if the files were unchanged.
+        /// Why the checkpoint was not stored; release 0.3.0 writes `nil` for unchanged files.
         var failure: CheckpointFailure?
 
-        /// Makes a note.
+        /// Makes a note about a checkpoint that was not stored.
         package init(token: FencingToken, sequence: UInt64, failure: CheckpointFailure? = nil) {
             (self.token, self.sequence, self.failure) = (token, sequence, failure)
         }
@@ -45,7 +45,7 @@ package struct CheckpointRegister: Hashable, Sendable {
         self.note = note
     }
 
-    /// Why the latest try to take a checkpoint failed; `nil` if a later one has succeeded.
+    /// Why the latest checkpoint could not be stored; `nil` if a later one was stored.
     package var warning: CheckpointFailure? {
         guard let note, let newest = checkpoints.first else { return note?.failure }
         return (newest.token, newest.sequence) < (note.token, note.sequence) ? note.failure : nil
@@ -68,7 +68,7 @@ package struct CheckpointRegister: Hashable, Sendable {
 }
 
 extension CheckpointRegister: WireCodable {
-    /// Writes the checkpoints and the note.
+    /// Writes the checkpoints, and the note about one that was not stored.
     package func encode(into writer: inout ByteWriter) {
         writer.list(checkpoints) { $1.encode(into: &$0) }
         writer.bool(note != nil)
@@ -79,7 +79,7 @@ extension CheckpointRegister: WireCodable {
         note.failure?.encode(into: &writer)
     }
 
-    /// Reads the checkpoints and the note, checking size limits.
+    /// Reads the checkpoints and the note about one that was not stored, checking size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         checkpoints = try reader.list(max: Self.countMax) { (reader) throws(CodecError) in
             try Checkpoint(from: &reader)
@@ -126,13 +126,13 @@ extension TaskRecord {
 }
 
 extension CheckpointFailure {
-    /// Writes the cause and its detail.
+    /// Writes a checkpoint failure's cause and detail.
     package func encode(into writer: inout ByteWriter) {
         writer.string(cause.rawValue)
         writer.string(detail)
     }
 
-    /// Reads a failure, within its bounds.
+    /// Reads a checkpoint failure, checking size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         guard let cause = Cause(rawValue: try reader.string(max: Self.detailSizeBytesMax)) else {
             throw .malformed

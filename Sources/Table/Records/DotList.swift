@@ -44,7 +44,7 @@ struct DotList: Sendable {
         return length > inlineCount && others.contains(dot)
     }
 
-    /// Whether every dot of the list is in the other.
+    /// Whether every dot of this list is in `other`.
     func isSubset(of other: DotList) -> Bool {
         for position in indices where !other.contains(self[position]) { return false }
         return true

@@ -8,9 +8,9 @@ import Model
 struct RowPatch: Hashable, Sendable {
     /// What the patch is applied to.
     enum Base: Hashable, Sendable {
-        /// The existing row with this short fingerprint (`HeldRow.mark`).
+        /// The patch applies to the existing row with this short fingerprint (`HeldRow.mark`).
         case row(UInt32)
-        /// A new attempt; a `nil` node means the sender of the patch.
+        /// The patch creates a new attempt's row; a `nil` node means the sender of the patch.
         case new(AttemptRow.Key, node: NodeID?, count: AttemptCount)
     }
 
@@ -58,7 +58,9 @@ struct RowPatch: Hashable, Sendable {
         guard made == after else { return nil }
     }
 
-    /// Combines this patch, which yields `middle`, with `later`; `nil` if `row` would not result.
+    /// Combines this patch and `later` into one patch; `nil` if that would not produce `row`.
+    ///
+    /// `middle` is the attempt's row between the two patches.
     func followed(by later: RowPatch, to row: AttemptRow, after middle: AttemptRow) -> RowPatch? {
         guard later.applied(to: middle) == row else { return nil }
         var both = self

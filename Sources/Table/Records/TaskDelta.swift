@@ -162,7 +162,7 @@ extension TaskRecord.Close: WireCodable {
         writer.raw(unknownTail)
     }
 
-    /// Reads a close, and keeps what a newer version added.
+    /// Reads a task's close, and preserves the bytes that a newer version added.
     package init(from reader: inout ByteReader) throws(CodecError) {
         outcome = try TaskOutcome(from: &reader)
         token = try reader.bool() ? try FencingToken(from: &reader) : nil

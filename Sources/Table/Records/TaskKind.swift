@@ -11,13 +11,15 @@ package struct TaskKind: Sendable {
     package var hasState = true
     /// Whether a node claims the record and runs a container for it.
     package var runs = true
-    /// Whether the task is queued and may get kept room; if not, its owner's rules schedule it.
+    /// Whether the record enters the scheduler's queues and may get kept room; if not, the rules of
+    /// its owning task or array apply.
     package var isQueued = true
     /// Whether the task can start without waiting for other nodes.
     package var startsAlone = true
-    /// Whether the record is dropped once its array has its result, instead of kept as history.
+    /// Whether the record is dropped once it is folded into its array, instead of kept as history.
     package var isFolded = false
-    /// Whether the task itself, not its owner, counts against limits and records checkpoints.
+    /// Whether this task, rather than the task or array that it is part of, counts against limits
+    /// and records checkpoints.
     package var standsForItself = true
 
     /// The other task or array that handles this record's limits and checkpoints, if any.
@@ -48,13 +50,15 @@ extension TaskRecord {
     /// The task or array under which the record is listed.
     package var listedID: TaskID { kind.owner ?? id }
 
-    /// The task that handles this record's limits and checkpoints: its owner or itself.
+    /// The task that counts against limits and records checkpoints for this record: the record
+    /// itself, or the task that it is part of.
     package var principalID: TaskID { kind.principal ?? id }
 
     /// The task or array whose queue position, dependencies and start time apply to this record.
     package var queueID: TaskID { kind.isFolded ? listedID : id }
 
-    /// Whether task lists show the record; the run that closes a removed schedule is hidden.
+    /// Whether task lists show the record; they hide parts of tasks and arrays, schedules, and the
+    /// run that closes a removed schedule.
     package var isListed: Bool {
         let kind = kind
         return kind.owner == nil && kind.hasState && skip?.cause != .removed

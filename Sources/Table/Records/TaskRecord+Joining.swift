@@ -20,13 +20,13 @@ extension TaskRecord {
         var isRecordNew = false
         /// The previous submission, if the delta replaced it.
         var replacedSubmission: Box<Submission>?
-        /// Whether the record's summary, result page, result marks or kept folders have grown.
+        /// Whether the merge changed an array summary, result page, result marks or kept folders.
         var hasFolded = false
         /// Whether this delta closed the task.
         var isCloseNew = false
         /// The previous close time, if the delta replaced it.
         var replacedCloseTime: WallTime?
-        /// The revision that the record had before.
+        /// The record's revision before the merge.
         var revisionBefore: UInt64 = 0
 
         /// Whether the record changed and must be persisted.
@@ -55,7 +55,7 @@ extension TaskRecord {
         var isOwn = false
     }
 
-    /// Joins the content of a delta of this task; returns whether anything has grown.
+    /// Merges a delta's content into this record; returns whether the record changed.
     mutating func join(_ delta: TaskDelta) -> Bool {
         var taken = Taken()
         content.join(delta, &taken)
@@ -68,7 +68,7 @@ extension TaskRecord.Content {
     @inline(__always)
     func fit(of delta: TaskDelta, isStrict: Bool) -> TaskRecord.Fit {
         guard !delta.unplaced.isEmpty else { return .open }
-        // Already applied: the patched row has replaced the base row.
+        // Check for a repeated delta first: its patches have already replaced their base rows.
         if delta.dots.isSubset(of: dots) { return .repeated }
         for index in delta.unplaced.indices
         where !delta.unplaced[index].isNew
@@ -79,11 +79,11 @@ extension TaskRecord.Content {
         return .open
     }
 
-    /// Merges a delta of this task, and records its dots.
+    /// Merges a delta into this record, and records the delta's dots.
     ///
-    /// A changed record gets `revision`. A delta that will be forwarded gets the rows rebuilt from
-    /// its patches. The result goes into `taken`, which must be empty; returning it would cost a
-    /// copy.
+    /// If the record changes, its revision becomes `revision`. If the delta will be forwarded, it
+    /// gets the full rows that its patches produce. The merge is reported in `taken`, which must be
+    /// empty; a return value would cost a copy.
     mutating func take(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, revision: UInt64,
         fit: TaskRecord.Fit? = nil, _ taken: inout TaskRecord.Taken
@@ -236,7 +236,7 @@ extension TaskRecord.Content {
         return true
     }
 
-    /// A task closes once; if two closes ever conflict, the smaller encoding wins.
+    /// Merges a task's close; if two closes ever conflict, the one with the smaller encoding wins.
     private mutating func join(close theirs: Box<TaskRecord.Close>) -> Bool {
         if let close {
             guard close != theirs,

@@ -29,7 +29,7 @@ extension TaskOutcome {
 }
 
 extension AttemptRow {
-    /// What the attempt has left in the blob store.
+    /// The files and log that the attempt has stored in the blob store.
     package var outputs: AttemptOutputs { reason.outputs }
 
     /// Whether the program has exited, and its node is still storing the outputs.

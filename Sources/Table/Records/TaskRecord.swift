@@ -7,7 +7,7 @@ package import Model
 package struct TaskRecord: Sendable {
     /// The part of a record that is fixed at submission.
     package struct Submission: Hashable, Sendable {
-        /// The accepting daemon's boot ID, and the submission's sequence number.
+        /// The submission's dot: the accepting daemon's boot ID, and a sequence number.
         var birth: BirthDot
         /// The task as submitted.
         package var spec: TaskSpec
@@ -29,7 +29,7 @@ package struct TaskRecord: Sendable {
     package struct Close: Hashable, Sendable {
         /// How the task ended.
         package var outcome: TaskOutcome
-        /// The claim that closed it; `nil` when nobody held it.
+        /// The token of the claim that closed the task; `nil` if no node held the task.
         package var token: FencingToken?
         var time: WallTime
         var unknownTail: [UInt8] = []
@@ -58,7 +58,7 @@ package struct TaskRecord: Sendable {
     struct Content: Sendable {
         var rows = Rows()
         var revision: UInt64 = 0
-        /// The fingerprint without the attempt rows; `print` includes them.
+        /// The record's fingerprint without its attempt rows; the field `print` includes them.
         var restPrint: UInt64 = 0
         var print: UInt64 = 0
         var dots = DotList()
@@ -112,13 +112,14 @@ package struct TaskRecord: Sendable {
             set { change { $0.pause = newValue } }
         }
 
-        /// A task's checkpoints; `nil` before the first try to take one.
+        /// A task's checkpoints; `nil` until one has been stored or has failed.
         var checkpoints: Box<CheckpointRegister>? {
             get { rarities?.content.checkpoints }
             set { change { $0.checkpoints = newValue } }
         }
 
-        /// The task's set-aside checkpoints and checkpoint remark; `nil` until it has either.
+        /// The checkpoints excluded from automatic resume, and the latest notice about a
+        /// checkpoint; `nil` if the task has neither.
         var checkpointExtras: Box<CheckpointExtras>? {
             get { rarities?.content.checkpointExtras }
             set { change { $0.checkpointExtras = newValue } }
@@ -159,7 +160,7 @@ package struct TaskRecord: Sendable {
 
     /// Copy-on-write storage: mutated only while uniquely referenced.
     private final class Storage: @unchecked Sendable {
-        // The fields; exclusivity checks are off, as access to the record is already exclusive.
+        // The record's fields; Swift's exclusivity checks are off, as access is already exclusive.
         @exclusivity(unchecked) var content: Content
 
         init(_ content: Content) {
@@ -196,14 +197,14 @@ package struct TaskRecord: Sendable {
 
     // MARK: What the table knows
 
-    /// The task.
+    /// The task's ID.
     package var id: TaskID { content.id }
     var submission: Submission { content.submission.content }
-    /// The accepting daemon's boot ID, and the submission's sequence number.
+    /// The submission's dot: the accepting daemon's boot ID, and a sequence number.
     package var birth: BirthDot { submission.birth }
     /// The spec, borrowed because a copy would retain each of its fields.
     package var spec: TaskSpec { _read { yield content.submission.content.spec } }
-    /// When it was submitted, by the accepting node's clock.
+    /// When the task was submitted, by the accepting node's clock.
     package var submitted: WallTime { submission.submitted }
     /// Whether a user has asked to cancel the task.
     package var isCancelRequested: Bool { content.cancel.isRaised }
@@ -231,7 +232,7 @@ package struct TaskRecord: Sendable {
     /// A hash of the content without the dots; equal on nodes that agree about the task.
     var fingerprint: UInt64 { content.print }
 
-    /// The visible state, derived: outcome first, then the newest attempt.
+    /// The state shown to users: from the task's outcome, or else from its newest attempt.
     package var state: TaskState {
         if let outcome { return outcome.kind.phase.state }
         guard let attempt = latestAttempt else { return .queued }

@@ -1,6 +1,6 @@
 /// The visible states of a task.
 package enum TaskState: String, Hashable, Sendable, CaseIterable {
-    /// Waits for a node.
+    /// The task is waiting for a node to claim it.
     case queued
     /// A node has claimed the task and is preparing its container.
     case claimed

@@ -24,7 +24,7 @@ struct UnknownFields: Lattice, Hashable, Sendable {
 
     init() {}
 
-    /// Decodes the frames from `ByteReader.fields`.
+    /// Decodes the tagged fields that `ByteReader.fields` did not recognize.
     init(frames: [UInt8]) throws(CodecError) {
         var reader = ByteReader(frames)
         while reader.remaining > 0 {
@@ -43,7 +43,7 @@ struct UnknownFields: Lattice, Hashable, Sendable {
         return hasGrown
     }
 
-    /// Writes the frames.
+    /// Writes each unknown field with its tag.
     func encode(into writer: inout ByteWriter) {
         for field in fields { writer.field(field.tag) { $0.raw(field.content) } }
     }

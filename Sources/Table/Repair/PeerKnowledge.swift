@@ -1,7 +1,7 @@
 import CRDT
 import Model
 
-/// Tracks up to which local revision a peer has all changes.
+/// Tracks the local table revision up to which a peer has all changes.
 ///
 /// Causal contexts too large for one message are compared and tracked bucket by bucket. Under
 /// constant change they are never equal as a whole, and waiting for that would block collection.
@@ -14,7 +14,8 @@ struct PeerKnowledge: Sendable {
 
     /// The peer has all changes up to this local revision.
     private(set) var revision: UInt64 = 0
-    /// Per bucket of dots, the local revision that the peer has; empty until a partial comparison.
+    /// For each bucket of dots, the local revision up to which the peer has all changes; empty
+    /// until contexts are compared in parts.
     private var buckets: [UInt64] = []
     private var beginnings: [Int: Beginning] = [:]
 

@@ -7,7 +7,7 @@ import Model
 struct RangeComparison {
     let tasks: TaskTable.Tasks
 
-    /// Sends the fingerprints of the whole table, in a few parts.
+    /// Sends a peer the fingerprints of a few ID ranges that together cover the table.
     func begin(with peer: NodeID, _ io: inout TableIO) {
         let whole = TableRange.whole
         let ranges = divide(from: whole.lower, to: whole.upper)
@@ -64,7 +64,8 @@ struct RangeComparison {
             }
             return listed.contains(print) || supply.add(record)
         }
-        // If the scan was cut short, `unknown` is wrong; leave it to the next comparison.
+        // A scan that was cut short leaves locally known fingerprints in `unknown`, so request
+        // nothing until the next comparison.
         return supply.isCut ? [] : theirs.filter(unknown.contains)
     }
 

@@ -11,7 +11,7 @@ struct TableHandover: Sendable {
     private(set) var rest: [TaskID]
     /// The table's revision when the handover began.
     private let revision: UInt64
-    /// The highest revision that any peer had at the last scan of `rest`.
+    /// The highest revision that any peer had when the remaining tasks were last checked.
     private var known: UInt64 = 0
     /// Tasks that a peer confirmed individually, because their latest local write failed.
     private var confirmed: Set<TaskID> = []
@@ -24,17 +24,17 @@ struct TableHandover: Sendable {
         revision = table.revision
     }
 
-    /// Whether a peer must confirm a task individually: revisions do not show whether a peer has a
-    /// change that failed to persist here.
+    /// Whether a peer must explicitly confirm that it has a task.
+    ///
+    /// Comparing revisions cannot show that for a change that is not on this node's disk.
     func needsConfirmation(_ id: TaskID, _ table: TaskTable) -> Bool {
         !confirmed.contains(id) && table.record(id)?.revision ?? 0 > table.writes.durableRevision
     }
 
     mutating func confirm(_ ids: [TaskID]) { confirmed.formUnion(ids) }
 
-    /// Drops the tasks that were confirmed, or that a peer at revision `known` has.
-    ///
-    /// The peer must have the task's latest change too.
+    /// Removes from the handover the tasks that a peer has confirmed, or whose latest change is
+    /// within revision `known`, which a peer has reached.
     mutating func advance(to known: UInt64, _ table: TaskTable) {
         guard known > self.known || !confirmed.isEmpty else { return }
         rest.removeAll { [confirmed, revision] id in
@@ -42,7 +42,8 @@ struct TableHandover: Sendable {
             guard record.takesResults else {
                 return record.content.close != nil || record.revision <= known
             }
-            // Arrays and result pages keep changing, so require only changes before the handover.
+            // Arrays and result pages keep changing, so the peer needs only the changes made before
+            // the handover began.
             return min(record.revision, revision) <= known
         }
         self.known = known

@@ -5,9 +5,9 @@ package import Model
 /// Source: Meyer, "Range-Based Set Reconciliation" (2023): ranges whose fingerprints differ are
 /// divided until they are short enough to list their records.
 package struct TableRange: Hashable, Sendable {
-    /// What the sender says about the range.
+    /// What the sender reports or requests about a range of task IDs.
     enum Content: Hashable, Sendable {
-        /// The sum of its records' fingerprints.
+        /// The sum of the fingerprints of the range's records.
         case sum(UInt64)
         /// The upper 32 bits of each record's fingerprint.
         case prints([UInt32])
@@ -23,11 +23,11 @@ package struct TableRange: Hashable, Sendable {
 
     /// The most ranges in one message.
     static let countMax = 4_096
-    /// The most records that one range lists.
+    /// The most record fingerprints listed for one range of task IDs.
     static let printsMax = 1_024
-    /// In how many parts a range is divided.
+    /// Into how many subranges a range of task IDs is split when its fingerprints differ.
     static let partsCount = 8
-    /// Ranges with at most this many records are listed, not divided.
+    /// A range with at most this many records lists their fingerprints instead of being split.
     static let listedMax = 24
 
     /// The range of all IDs.

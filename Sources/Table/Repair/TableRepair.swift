@@ -31,7 +31,8 @@ struct TableRepair: Sendable {
         supplies = supplies.filter { peers.contains($0.key) }
     }
 
-    /// Forgets what peers had and asks again at once: their disks may be lost or rolled back.
+    /// Forgets which changes peers have, since their disks may be lost or rolled back, and starts
+    /// anti-entropy at once.
     mutating func startOver(at now: Instant) {
         knowledge = [:]
         due = now
@@ -55,7 +56,8 @@ struct TableRepair: Sendable {
 
     // MARK: Asking
 
-    /// Sends a peer the table's digest, unless gossip probes carry it; more often while leaving.
+    /// Starts anti-entropy by sending a peer the table's digest, unless gossip probes carry it; a
+    /// leaving node does so more often.
     mutating func beginRound(
         _ table: TaskTable, _ handover: inout TableHandover?, _ io: inout TableIO
     ) {
@@ -117,9 +119,9 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Whether this node's recent request to the peer overrides the peer's own request.
+    /// Whether to ignore a peer's anti-entropy request in favour of this node's own recent one.
     ///
-    /// If two nodes ask each other at once, one request is enough; otherwise all missing records
+    /// If two nodes ask each other at once, the lower node ID wins; otherwise all missing records
     /// would be sent twice.
     private func isAsking(_ peer: NodeID, _ io: TableIO) -> Bool {
         guard let asked, asked.peer == peer else { return false }
@@ -152,7 +154,7 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Compares a set with a peer's by the fingerprints of their buckets.
+    /// Compares a dot set with a peer's by the fingerprints of their buckets.
     mutating func compare(
         _ theirs: [UInt64], of set: TableSet, with sender: NodeID, _ table: TaskTable,
         _ io: inout TableIO
@@ -221,8 +223,8 @@ struct TableRepair: Sendable {
         for message in supply.messages() { io.send(message, to: peer) }
     }
 
-    /// Sends a peer the records for the dots that its page lacks, up to a size limit; the rest
-    /// follows on its next request.
+    /// Sends a peer the records whose dots are missing from its `page` of dots, up to a size limit;
+    /// the rest follows on its next request.
     mutating func supply(
         _ peer: NodeID, lacking page: DotPage, _ table: TaskTable, _ io: inout TableIO
     ) {
@@ -250,8 +252,8 @@ struct TableRepair: Sendable {
             guard !supply.isCut else { break }
             if !isDone { supply.void(lower...interval.upperBound, of: origin) }
         }
-        // The peer lacks an obsolete dot, which may be that of any earlier fold of chunk results.
-        // So assume that it has none of the folds.
+        // The peer lacks an obsolete dot, which could belong to any earlier change that folded
+        // chunk results into an array. So assume that the peer has none of those changes.
         if supply.hasVoids, !table.parts.isEmpty { oldest = FoldRevisions.earliest }
         if !supply.isCut {
             let known = min(table.writes.durableRevision, oldest == .max ? .max : oldest &- 1)

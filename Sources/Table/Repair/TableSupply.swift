@@ -14,7 +14,7 @@ struct TableSupply: Sendable {
     /// Whether the peer lacks dots that no local record has.
     var hasVoids: Bool { !voids.isEmpty }
 
-    /// Adds a record once; returns whether there was room.
+    /// Adds a record to the reply unless it is there already; returns false if the reply is full.
     mutating func add(_ record: TaskRecord) -> Bool {
         guard !ids.contains(record.id) else { return true }
         let delta = TaskDelta(record)
@@ -40,7 +40,7 @@ struct TableSupply: Sendable {
         voids.append((origin, interval))
     }
 
-    /// The encoded messages; obsolete dots go in the last one, so never before the records.
+    /// The reply's messages; obsolete dots are in the last, so they never precede the records.
     func messages() -> [[UInt8]] {
         guard part.count > 0 || !voids.isEmpty else { return [] }
         let head = TableMessage.recordsHead(voids: [], isMore: false)
@@ -58,14 +58,14 @@ struct SupplyUnderWay: Sendable {
     private var until = Instant.zero
     private var wait = SupplyUnderWay.waitMin
 
-    /// Replies up to this size are resent without backoff.
+    /// Anti-entropy replies up to this size are resent without backoff.
     static let sizeBytesMin = 64 << 10
-    /// The initial timeout for a reply to arrive; it doubles after each loss.
+    /// The initial timeout for sent records to reach the peer; it doubles after each loss.
     static let waitMin: Duration = .seconds(2)
-    /// The longest timeout for a reply to arrive.
+    /// The upper bound on the timeout for sent records to reach the peer.
     static let waitMax: Duration = .seconds(64)
 
-    /// Whether another reply may be sent, given the peer's latest page of dots.
+    /// Whether more records may be sent to a peer, given the latest `page` of dots that it has.
     mutating func allowsAnother(after page: DotPage, at now: Instant) -> Bool {
         guard let last else { return true }
         if page.set.contains(last) {
@@ -74,8 +74,8 @@ struct SupplyUnderWay: Sendable {
             return true
         }
         guard now >= until else { return false }
-        // Double the timeout only if the reply was surely lost: the peer's page spans `last`, yet
-        // lacks it.
+        // Double the timeout only if the reply was surely lost: the peer's dots should include the
+        // reply's last dot, but do not.
         if page.lower <= last, last <= page.upper {
             wait = min(wait * 2, SupplyUnderWay.waitMax)
         }

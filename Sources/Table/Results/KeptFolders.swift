@@ -2,10 +2,10 @@ package import Model
 
 /// The folders of a task's attempts that nodes keep outside the blob store; grow-only.
 ///
-/// Earlier releases merge this unknown field by keeping the larger encoding. Sorting entries by
-/// their bytes ensures that a merge never yields a smaller one.
+/// Earlier releases do not know this field, and merge it by keeping the larger encoding. Sorting
+/// entries by their bytes ensures that a merge here never yields a smaller encoding.
 package struct KeptFolders: Hashable, Sendable {
-    /// Whether a folder is still there, or why not.
+    /// Whether a kept folder is still on its node, or why it was deleted.
     package enum State: UInt8, Sendable {
         case kept = 0
         /// The node removed the folder to free disk space.
@@ -14,18 +14,18 @@ package struct KeptFolders: Hashable, Sendable {
         case discarded = 2
     }
 
-    /// The folder of one attempt.
+    /// The state and size of one attempt's kept folder.
     package struct Entry: Hashable, Sendable {
-        /// The attempt.
+        /// The fencing token of the attempt that left the folder.
         package let token: FencingToken
-        /// Whether the folder is still there.
+        /// Whether the kept folder is still on its node.
         package let state: State
         /// The size of the new and changed files, excluding sparse holes.
         package let sizeBytes: UInt64
         /// The number of new and changed files and links; 0 if the attempt changed nothing.
         package let entryCount: UInt64
 
-        /// Describes a folder.
+        /// Makes the entry that records a kept folder's state and size.
         package init(_ folder: KeptFolder, _ state: State) {
             (token, self.state) = (folder.id.token, state)
             (sizeBytes, entryCount) = (folder.sizeBytes, folder.entryCount)
@@ -35,15 +35,15 @@ package struct KeptFolders: Hashable, Sendable {
     /// The most folders per task: one for each attempt that its record keeps.
     package static let countMax = TaskRecord.attemptsMax
 
-    /// The folders' entries, newest first.
+    /// One entry per kept folder, newest first.
     package private(set) var entries: [Entry] = []
 
     init(_ entries: [Entry] = []) { self.entries = entries }
 
-    /// The folder of an attempt.
+    /// The kept folder of the attempt with this token, if any.
     package subscript(token: FencingToken) -> Entry? { entries.first { $0.token == token } }
 
-    /// Whether `countMax` newer folders have displaced this attempt's folder.
+    /// Whether this attempt's kept folder was pushed out of the list by `countMax` newer ones.
     package func hasOutlived(_ token: FencingToken) -> Bool {
         entries.count { $0.token > token } >= Self.countMax
     }
@@ -61,10 +61,10 @@ package struct KeptFolders: Hashable, Sendable {
 }
 
 extension KeptFolders: WireCodable {
-    /// Writes the entries without their count.
+    /// Writes the kept folders' entries, without their count.
     package func encode(into writer: inout ByteWriter) { writer.raw(entries.flatMap(\.bytes)) }
 
-    /// Reads at most `countMax` entries.
+    /// Reads the entries of at most `countMax` kept folders.
     package init(from reader: inout ByteReader) throws(CodecError) {
         while reader.remaining > 0 {
             guard entries.count < Self.countMax else { throw .outOfBounds }

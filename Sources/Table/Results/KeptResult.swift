@@ -2,7 +2,7 @@ package import Model
 
 /// A result to fetch: a task's outputs, a kept folder, or an incomplete task's last checkpoint.
 package struct KeptResult: Hashable, Sendable {
-    /// The files.
+    /// The result's file tree.
     package let tree: FileTree
     /// Whether the result is a checkpoint.
     package let isCheckpoint: Bool

@@ -32,7 +32,7 @@ package struct ResultRemoval: Hashable, Sendable {
 
     /// When the result was removed, by the removing node's clock.
     package let time: WallTime
-    /// The node that had the last copy.
+    /// The node that held the removed result's last copy.
     package let node: NodeID
     /// Why the node could not keep the result.
     package let cause: Cause
@@ -48,10 +48,10 @@ package struct ResultRemoval: Hashable, Sendable {
 
 /// The `ResultFate` of each of a record's results; grow-only.
 ///
-/// Earlier releases merge this unknown field by keeping the larger encoding. Ordering each part by
-/// its bytes ensures that a merge never yields a smaller one.
+/// Earlier releases do not know this field, and merge it by keeping the larger encoding. Ordering
+/// each component by its bytes ensures that a merge here never yields a smaller one.
 struct ResultMarks: Hashable, Sendable {
-    /// Names one result: a task's by its digest, and a chunk's by its position on the page.
+    /// Identifies a result: a task's by its digest, a chunk's by its position on its result page.
     struct Place: Hashable, Sendable {
         fileprivate let word: UInt64
         fileprivate let bit: UInt64
@@ -68,14 +68,14 @@ struct ResultMarks: Hashable, Sendable {
         var key: (ResultFate, UInt64) { (fate, word) }
     }
 
-    /// How many entries are kept; a page needs 18 at most, and a task far fewer.
+    /// The most entries kept; a result page needs 18 at most, and a task far fewer.
     private static let entriesMax = 32
 
     /// When the owner last fetched or discarded a result, in milliseconds; 0 for never.
     private var releasedMilliseconds: UInt64 = 0
     /// The latest removal of an unfetched result.
     private(set) var removal: ResultRemoval?
-    /// The marks, in falling order of their keys.
+    /// The recorded statuses of results, in descending order of their keys.
     private var entries: [Entry] = []
 
     init() {}
@@ -135,7 +135,8 @@ extension ResultMarks.Place {
 }
 
 extension ResultMarks: WireCodable {
-    /// Writes the time, the removal, and then the entries without their count.
+    /// Writes when a result was last fetched or discarded, the latest removal, and then the marks
+    /// without their count.
     func encode(into writer: inout ByteWriter) {
         writer.fixed64(releasedMilliseconds)
         writer.bool(removal != nil)

@@ -50,9 +50,10 @@ extension TaskRecord {
         return name
     }
 
-    /// The results besides `ownResults`: the files of `completeAttempt`, or else `resultFolder`.
+    /// The results that are not in the task's outcome: the files of an earlier attempt whose
+    /// success was reported late, or else a kept folder.
     ///
-    /// An unreported attempt gets an empty folder as a placeholder.
+    /// An attempt whose node has not reported its files gets an empty folder as a placeholder.
     var otherResults: [KeptResult] {
         guard content.keptFolders != nil || outcome?.kind ?? .complete != .complete else {
             return []

@@ -3,18 +3,19 @@ package import Model
 
 /// A request to change the `ResultFate` of some results.
 package struct ResultMarking: Sendable {
-    /// The task or array.
+    /// The task or array whose results are marked.
     package var task: TaskID
     /// The results' new status.
     package var fate: ResultFate
-    /// The results to mark; `nil` for all, including a single task's future results.
+    /// The digests of the results to mark; `nil` for all, which for a single task includes future
+    /// ones.
     package var trees: Set<BlobDigest>?
     /// The array's result pages to search; `nil` for all.
     package var pages: Set<Int>?
-    /// Why this node removes the results, if it does.
+    /// Why this node is removing the results; `nil` for any other change of status.
     package var cause: ResultRemoval.Cause?
 
-    /// Describes a change.
+    /// Describes a change of the status of a task's results to `fate`.
     package init(
         _ fate: ResultFate, of task: TaskID, trees: Set<BlobDigest>? = nil, pages: Set<Int>? = nil,
         cause: ResultRemoval.Cause? = nil

@@ -4,7 +4,7 @@ package import Model
 ///
 /// Of two concurrent changes, the higher `version` wins; a pause beats a resume of the same state.
 package struct PauseRegister: Hashable, Sendable {
-    /// A counter that pauses and resumes advance; odd while the schedule is paused.
+    /// A counter that rises with each pause or resume; it is odd while the schedule is paused.
     private var version: UInt32 = 0
     /// When the schedule was last resumed; unstarted runs that were due by then are skipped.
     package private(set) var resumed = WallTime(milliseconds: 0)
@@ -39,13 +39,13 @@ package struct PauseRegister: Hashable, Sendable {
 }
 
 extension PauseRegister: WireCodable {
-    /// Writes the register.
+    /// Writes a schedule's pause counter and the time when it was last resumed.
     package func encode(into writer: inout ByteWriter) {
         writer.varint(UInt64(version))
         resumed.encode(into: &writer)
     }
 
-    /// Reads a register.
+    /// Reads a schedule's pause counter and the time when it was last resumed.
     package init(from reader: inout ByteReader) throws(CodecError) {
         version = try reader.varint32()
         resumed = try WallTime(from: &reader)

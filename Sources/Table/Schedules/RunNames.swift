@@ -8,7 +8,7 @@ package import Model
 ///
 /// When daylight saving repeats an hour, its second runs use a separate series of IDs and dots.
 package struct RunNames: Hashable, Sendable {
-    /// The schedule.
+    /// The schedule's ID.
     package let schedule: TaskID
     /// Whether the IDs are for runs in the second occurrence of an hour that DST repeats.
     package let areRepeats: Bool
@@ -18,7 +18,7 @@ package struct RunNames: Hashable, Sendable {
     /// A sequence number above every run's; once it is collected, the schedule has no more runs.
     package static let endSequence = UInt64(LocalMinute.values.upperBound) + 1
 
-    /// Derives the names for a schedule.
+    /// Prepares to derive the IDs and submission dots of a schedule's runs.
     package init(schedule: TaskID, areRepeats: Bool = false) {
         self.schedule = schedule
         self.areRepeats = areRepeats
@@ -27,7 +27,8 @@ package struct RunNames: Hashable, Sendable {
 
     /// A run's ID: a version 8 UUID whose timestamp is the local due time, read as UTC.
     ///
-    /// Repeated runs (daylight saving) use the hour's last second, to sort after the first runs.
+    /// When daylight saving repeats an hour, its second pass uses the hour's last second, to sort
+    /// after the runs of the first pass.
     package func id(due: LocalMinute) -> TaskID {
         let bits = RunNames.hash(schedule, areRepeats ? -3 - due.value : due.value)
         let (hour, minute) = UInt64(clamping: due.value).quotientAndRemainder(dividingBy: 60)
@@ -41,7 +42,8 @@ package struct RunNames: Hashable, Sendable {
         BirthDot(origin: BootID(origin), sequence: sequence)
     }
 
-    /// Whether a submission is valid for an ID: a run must have its derived ID and origin.
+    /// Whether a submission is valid for `id`: a scheduled run's ID and dot origin must be those
+    /// derived from its schedule.
     static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
         guard let due = submission.spec.due, let schedule = submission.spec.owningSchedule else {
             return true

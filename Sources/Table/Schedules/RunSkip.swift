@@ -26,7 +26,7 @@ package struct RunSkip: Hashable, Sendable {
         self.init(cause, count: later + 1)
     }
 
-    /// The outcome with which the first of the runs is closed.
+    /// The outcome with which the first of the skipped runs is closed.
     package var outcome: TaskOutcome {
         TaskOutcome(
             kind: .canceled, reason: OutcomeReason(.skipped(cause, laterRuns: max(count, 1) - 1)))

@@ -12,7 +12,7 @@ package struct ScheduleIndex: Sendable {
 
     private(set) var schedules: Set<TaskID> = []
     private var runs: [TaskID: Runs] = [:]
-    /// The schedules with a run that ended since the last `takeGrown`.
+    /// The schedules of which a run has ended since the last call of `takeGrown`.
     private var grown: Set<TaskID> = []
 
     /// Indexes a record that is new or newly closed.
@@ -39,16 +39,16 @@ package struct ScheduleIndex: Sendable {
         if runs[schedule]?.all.isEmpty == true { runs[schedule] = nil }
     }
 
-    /// The schedules that have more ended runs than before, in rising order.
+    /// Returns the schedules of which a run has ended since the last call, sorted by ID.
     mutating func takeGrown() -> [TaskID] {
         defer { grown = [] }
         return grown.sorted()
     }
 
-    /// A schedule's runs in rising order.
+    /// The IDs of a schedule's runs, in ascending order.
     func runs(of schedule: TaskID) -> [TaskID] { runs[schedule]?.all.sorted() ?? [] }
 
-    /// A schedule's unclosed runs in rising order.
+    /// The IDs of a schedule's unclosed runs, in ascending order.
     package func openRuns(of schedule: TaskID) -> [TaskID] { runs[schedule]?.open.sorted() ?? [] }
 
     /// How many ended runs each schedule keeps, so that runs fill about a quarter of the history.

@@ -3,17 +3,17 @@ package import Model
 
 /// A change that a node makes to a schedule's records.
 package struct ScheduleWrite: Sendable {
-    /// The kind of change.
+    /// The kind of change to a schedule's records.
     package enum Kind: Sendable {
-        /// Create a run's record, unless it exists or was collected.
+        /// Create a scheduled run's record, unless it exists or was collected.
         case run(TaskID, TaskRecord.Submission)
-        /// Join a pause or a resume into a schedule.
+        /// Merge a pause or a resume into a schedule's record.
         case pause(TaskID, PauseRegister)
     }
 
     let kind: Kind
 
-    /// Makes a change.
+    /// Makes a change to a schedule's records.
     package init(kind: Kind) { self.kind = kind }
 }
 
@@ -25,7 +25,7 @@ extension TaskRecord {
     /// The local time at which this is due, if it is a scheduled run.
     package var due: DueTime? { spec.due }
 
-    /// The runs that this scheduled run's close has skipped, if any.
+    /// The runs that were skipped when this scheduled run was closed; `nil` if it was not skipped.
     package var skip: RunSkip? { due == nil ? nil : outcome.flatMap(RunSkip.init) }
 
     /// Whether some attempt's program has started.
@@ -58,22 +58,23 @@ extension TaskTable {
 
     // MARK: Queries
 
-    /// The schedules' records in rising order, removed ones too.
+    /// The records of all schedules, including removed ones, in order of their IDs.
     package var scheduleRecords: [TaskRecord] {
         schedules.schedules.sorted().compactMap { tasks[$0] }
     }
 
-    /// A schedule's runs that have a record, manual ones too, in rising order.
+    /// The records of a schedule's runs, including manual runs, in order of their IDs.
     package func runs(of schedule: TaskID) -> [TaskRecord] {
         schedules.runs(of: schedule).compactMap { tasks[$0] }
     }
 
-    /// A schedule's unclosed runs in rising order.
+    /// The records of a schedule's unclosed runs, in order of their IDs.
     package func openRuns(of schedule: TaskID) -> [TaskRecord] {
         schedules.openRuns(of: schedule).compactMap { tasks[$0] }
     }
 
-    /// The last sequence in the collected interval that contains `birth`; `nil` if not collected.
+    /// The last sequence number of the interval of collected dots that contains `birth`; `nil` if
+    /// `birth` is not collected.
     package func lastCollected(from birth: BirthDot) -> UInt64? {
         guard isCollected(birth) else { return nil }
         return collected.interval(joining: birth.sequence...birth.sequence, of: birth.origin.value)
@@ -82,9 +83,9 @@ extension TaskTable {
 
     // MARK: Collection
 
-    /// If this run's close skipped later runs, marks those as collected too.
+    /// Marks as collected the later runs that were skipped when this scheduled run was closed.
     ///
-    /// Otherwise a node could learn of only the first run's collection, and start the second.
+    /// Otherwise a node could learn only that this run was collected, and start a skipped one.
     mutating func collectSkippedRuns(of record: TaskRecord) {
         guard let skip = record.skip, !configuration.mutation.isOn(.forgetsSkippedRuns) else {
             return
@@ -92,10 +93,11 @@ extension TaskTable {
         collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
     }
 
-    /// Whether a run that the lock has collected must stay until a peer's table collects it too.
+    /// Whether to keep a scheduled run that the lock has collected, until a peer's table reports
+    /// the collection.
     ///
-    /// Only that table knows which later runs were skipped with it. A removed schedule starts no
-    /// runs, so it need not wait for a peer that may be lost.
+    /// Only that peer knows which later runs were skipped with this one. A removed schedule starts
+    /// no runs, so it need not wait for a peer that may be lost.
     func awaitsSkippedRuns(_ record: TaskRecord) -> Bool {
         guard record.due != nil, let schedule = record.spec.owningSchedule else { return false }
         return tasks[schedule]?.isCancelRequested == false

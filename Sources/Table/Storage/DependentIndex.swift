@@ -9,14 +9,14 @@ struct DependentIndex: Sendable {
     /// Parents that are due for collection but still needed; they have no timer meanwhile.
     private var held: Set<TaskID> = []
 
-    /// Adds an open task.
+    /// Indexes an open task under each task that it depends on.
     mutating func insert(_ task: TaskID, dependingOn dependencies: [Dependency]) {
         for dependency in dependencies { dependents[dependency.parent, default: []].insert(task) }
     }
 
-    /// Forgets a closed or removed task.
+    /// Forgets the dependencies of a closed or removed task.
     ///
-    /// - Returns: The `held` parents that can now be collected.
+    /// - Returns: The parents whose deferred collection can now proceed.
     mutating func remove(_ task: TaskID, dependingOn dependencies: [Dependency]) -> [TaskID] {
         dependencies.map(\.parent).filter { parent in
             guard dependents[parent]?.remove(task) != nil, dependents[parent]?.isEmpty == true
@@ -31,9 +31,9 @@ struct DependentIndex: Sendable {
         for array in arrays { retries[array.id, default: []].insert(retry) }
     }
 
-    /// Forgets a removed retry.
+    /// Forgets a retry of arrays when the retry's record is removed.
     ///
-    /// - Returns: The `held` arrays that can now be collected.
+    /// - Returns: The arrays whose deferred collection can now proceed.
     mutating func remove(_ retry: TaskID, continuing arrays: [RetriedArray]) -> [TaskID] {
         arrays.map(\.id).filter { array in
             guard retries[array]?.remove(retry) != nil, retries[array]?.isEmpty == true

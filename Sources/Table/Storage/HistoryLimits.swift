@@ -11,16 +11,18 @@ package struct HistoryLimits: Hashable, Sendable {
     ///
     /// Tasks with their own retention, or with unfetched results, are neither counted nor removed.
     package var countMax: Int? = 50_000
-    /// How long after its end a task is safe from these limits, so that clients can read its result.
+    /// How long an ended task is exempt from history limits, so that clients can read its result.
     package var keptAtLeast: Duration = .seconds(3_600)
     /// How many bytes of the lock's table the kept tasks may take.
     ///
-    /// Three quarters of its 48 MiB, because a full lock stops every task. Tasks with a retention of
-    /// their own are removed after the others, and those with awaited results last.
+    /// The default is three quarters of the lock's 48 MiB, because a full lock stops every task.
+    /// Tasks with their own retention are removed after the others, and those with unfetched
+    /// results last.
     var lockSizeBytesMax = 36 << 20
-    /// How much memory the result pages of all arrays may take; the oldest ended arrays go first.
+    /// How much memory the result pages of all arrays may take; beyond it, the oldest ended arrays
+    /// are collected.
     ///
-    /// That is about ten million chunks without output, or four million with a log each.
+    /// The default fits about ten million chunks without output, or four million with a log each.
     var pageSizeBytesMax = 256 << 20
 
     /// Makes the default limits.

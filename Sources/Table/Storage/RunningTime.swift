@@ -16,7 +16,8 @@ struct RunningTime: Sendable {
     static let minutesMax: UInt32 = 1 << 24 - 1
     /// The shortest interval between periodic saves.
     static let writeInterval: Duration = .seconds(300)
-    /// The save interval as a share of uptime; a stop thus loses at most 20 % of the uptime.
+    /// The interval between saves of the running time, as a fraction of uptime; a stop thus loses
+    /// at most 20 % of the uptime.
     static let runningTimeShareWaited = 0.25
 
     init(startingAt now: Instant) {
@@ -35,9 +36,9 @@ struct RunningTime: Sendable {
         earlierMinutes = max(earlierMinutes, minutes)
     }
 
-    /// The running time between a saved count and this process's start.
+    /// How long the node ran between the saved running time `minutes` and this process's start.
     ///
-    /// Subtracts a minute, since the count may have been taken at the end of its minute.
+    /// Subtracts a minute, since `minutes` was rounded down.
     func ran(since minutes: UInt32) -> Duration {
         .seconds(60 * max(Int64(earlierMinutes) - Int64(minutes) - 1, 0))
     }

@@ -12,7 +12,7 @@ enum TableRow {
     private static let context: UInt8 = 3
     private static let collected: UInt8 = 4
 
-    /// Writes intervals of `added`, joined with their neighbours in `known`.
+    /// Appends a disk write per interval of `added`, merged with adjacent intervals of `known`.
     static func append(
         _ added: DotSet, of set: TableSet, within known: DotSet, to writes: inout [DurableWrite]
     ) {

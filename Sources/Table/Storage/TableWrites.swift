@@ -8,11 +8,12 @@ import Model
 package struct TableWrites: Sendable {
     /// What one write, or several that were joined, puts on disk.
     package struct Batch: Sendable {
-        /// Records to write, or to delete if gone by then; unordered, with a few duplicates.
+        /// The tasks whose records are to be written, or deleted from disk if no longer in the
+        /// table; unordered, with a few duplicates.
         var changed: [TaskID] = []
         /// The size of `changed` when it was last sorted.
         private var sortedCount = 0
-        /// The dots of the changes in this batch, and obsolete dots.
+        /// The dots that this write adds to the causal context, including obsolete ones.
         var dots = DotSet()
         /// The submission dots of collected tasks.
         var births = DotSet()
@@ -47,10 +48,11 @@ package struct TableWrites: Sendable {
             absorbAcks(of: other)
         }
 
-        /// Splits off `retriedAtOnceMax` records to retry; `nil` if the batch is no larger.
+        /// Splits off a batch of `retriedAtOnceMax` records to retry; `nil` if this batch is no
+        /// larger.
         ///
-        /// Collected dots go in the first part, ahead of their tasks' deletions. Other dots and
-        /// acknowledgements wait for the last part.
+        /// The dots of collected tasks go in the first batch, ahead of those tasks' deletions.
+        /// Other dots and acknowledgements wait for the last batch.
         mutating func takePart() -> Batch? {
             guard changed.count > TableWrites.retriedAtOnceMax else { return nil }
             var part = Batch()
@@ -85,7 +87,7 @@ package struct TableWrites: Sendable {
     /// The failed writes; each anti-entropy round retries some, and the rest if those succeed.
     package private(set) var refused: Batch?
     private var lastTicket = TableTicket(0)
-    /// The table's revision when `next` began to accumulate.
+    /// The table's revision when changes began to accumulate for the next write.
     private(set) var gatheredFrom: UInt64 = 0
 
     /// The most writes in flight; further changes accumulate in `next`.
@@ -187,7 +189,7 @@ package struct TableWrites: Sendable {
         return done
     }
 
-    /// The subset of `dots` that fits within the interval limit, in memory and on disk.
+    /// The subset of `dots` that the causal context can take within its limit on intervals.
     private func claimable(_ dots: DotSet) -> DotSet {
         let underWay =
             outstanding.reduce(0) { $0 + $1.batch.dots.intervalCount }

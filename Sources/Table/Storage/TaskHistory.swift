@@ -56,24 +56,25 @@ struct TaskHistory: Sendable {
         }
     }
 
-    /// Tasks with unfetched results are kept while they use under 1/`awaitedShare` of a limit.
+    /// A history limit spares tasks with unfetched results while they use under 1/`awaitedShare` of
+    /// it.
     ///
     /// Removing them would lose results and free little; open tasks may be what exceeds the limit.
     private static let awaitedShare = 10
 
     private let retention: Duration
     private let limits: HistoryLimits
-    /// The tasks within the limits, indexed by the raw value of their `Tier`.
+    /// The ended tasks within the history limits, indexed by the raw value of their `Tier`.
     ///
     /// An ended task in no tier is over a limit, and is collected when its timer fires.
     private var tiers = Tier.allCases.map { _ in RangedMap<Rank, Entry>() }
-    /// The arrays in `tiers` that have result pages.
+    /// The ended arrays that have result pages and are within the history limits.
     private var paged = RangedMap<PagedRank, Entry>()
     /// The ended tasks with unfetched results, even if over a limit.
     private(set) var awaited: Set<TaskID> = []
-    /// The lock space of the ended tasks within the limits, plus their chunks' and pages' cost.
+    /// The storage cost of ended tasks within the history limits: lock entries, chunks and pages.
     private var used = PartCost()
-    /// The share of `used` that belongs to tasks with unfetched results.
+    /// The part of the storage cost `used` that is due to tasks with unfetched results.
     private var usedByAwaited = PartCost()
     /// The storage cost of each ended array's kept chunks and pages.
     private var charges: [TaskID: PartCost] = [:]
@@ -110,7 +111,7 @@ struct TaskHistory: Sendable {
         }
         let old = take(Rank(closed: closed, id: record.id))
         if isAwaited { awaited.insert(record.id) } else { awaited.remove(record.id) }
-        // Late results, as of an array, rescue a task that was already marked for collection.
+        // Results that arrive late, as an array's can, cancel the task's pending collection.
         guard old != nil || isAwaited && record.spec.owningSchedule == nil else { return false }
         let restartsRetention = !isAwaited && awaitedRetention(of: record) != nil
         let entry = entry(for: record, since: restartsRetention ? now : old?.start ?? now, at: now)
@@ -180,7 +181,7 @@ struct TaskHistory: Sendable {
 
     /// Marks a task for collection, unless it is marked already.
     mutating func evict(_ rank: Rank, at now: Instant) {
-        // If the task is still protected, its timer is already set for `safeUntil`.
+        // A task that is still exempt from history limits already has a timer for `safeUntil`.
         if let entry = take(rank), entry.safeUntil <= now { timers.insert(rank.id, due: now) }
     }
 
@@ -231,7 +232,8 @@ struct TaskHistory: Sendable {
         return found
     }
 
-    /// Whether tasks with unfetched results use over 80 % of the lock, table or page limit.
+    /// Whether tasks with unfetched results use over 80 % of the limit on the lock's size, the
+    /// table's records or the result pages' memory.
     func isCrowded(tasksMax: Int) -> Bool {
         usedByAwaited.lockSizeBytes > limits.lockSizeBytesMax / 5 * 4
             || usedByAwaited.pageSizeBytes > limits.pageSizeBytesMax / 5 * 4
@@ -299,8 +301,8 @@ struct TaskHistory: Sendable {
         guard let closed = record.closed else { return }
         let rank = Rank(closed: closed, id: record.id)
         _ = take(rank)
-        // A rank is collected with its task. Treat it as `retained`, so that it does not push other
-        // tasks over the count limit.
+        // A rank is collected with its task. Put it in the `retained` tier, so that it does not
+        // push other tasks over the count limit.
         let isRetained = record.spec.retention != nil || !record.kind.standsForItself
         let tier: Tier =
             if awaited.contains(record.id) {

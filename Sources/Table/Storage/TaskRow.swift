@@ -5,7 +5,7 @@ struct TaskRow: Hashable, Sendable {
     var delta: TaskDelta
     /// The node's `RunningTime` when it saw the task's end.
     ///
-    /// Rows from before that counter existed read as zero, which is correct.
+    /// Rows written before `RunningTime` existed read as zero, which is correct.
     var endSeenMinutes: UInt32 = 0
 
     init(_ record: TaskRecord) {

@@ -45,7 +45,7 @@ extension TaskTable {
         }
     }
 
-    /// Whether these dots fit the collected set's interval limit; if not, their task is kept.
+    /// Whether the set of collected dots has room for `births`; if not, their task is kept.
     func hasRoom(forCollected births: [BirthDot]) -> Bool {
         births.allSatisfy {
             hasRoom(forCollected: $0.sequence...$0.sequence, of: $0.origin.value)
@@ -57,7 +57,7 @@ extension TaskTable {
             || collected.touches(interval, of: origin)
     }
 
-    /// Drops the local duplicate of a task that was collected under a submission dot unknown here.
+    /// Drops a task that another node has collected under a submission dot unknown here.
     mutating func collectedElsewhere(_ id: TaskID, _ io: inout TableIO) {
         guard let record = tasks[id], hasRoom(forCollected: record.births) else { return }
         guard !awaitsSkippedRuns(record) else { return }

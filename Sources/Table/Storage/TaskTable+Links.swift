@@ -8,8 +8,8 @@ extension TaskTable {
     mutating func link(_ record: TaskRecord, at now: Instant) {
         let submission = record.content.submission
         if submission.content.spec.array != nil {
-            // Index the array under its collection mark too, so that it is dropped if a peer
-            // reports only that dot as collected.
+            // Also index the array under the extra dot that marks a whole array as collected, so
+            // that it is dropped even if a peer reports only that dot.
             birthIndex.set(record.id, for: PartNames(array: record.id).collectionMark.dot)
             dependents.insert(record.id, continuing: submission.content.spec.retried)
         }
@@ -23,14 +23,16 @@ extension TaskTable {
         refreshParts(after: record, at: now)
     }
 
-    /// Updates `PartIndex` after an array, chunk or result page changes, except in an attempt row.
+    /// Updates `PartIndex` after a change to an array, chunk or result page; a change to an
+    /// attempt's row needs no update.
     mutating func refreshParts(after record: TaskRecord, at now: Instant) {
         guard record.spec.arrayRole != nil else { return }
         let id = record.spec.owningArray ?? record.id
         parts.update(record)
         guard let array = tasks[id] else { return parts.awaitArray(id, from: now) }
         closed.charge(parts.kept(by: id), to: array)
-        // Skip the fold check if the summary lacks this chunk, as it usually does.
+        // Queue the array for a check for newly folded results, unless its summary lacks this
+        // chunk, as it usually does.
         if record.spec.chunk.map({ array.summary[$0.number] != nil }) ?? true { parts.check(id) }
     }
 

@@ -6,7 +6,7 @@ package import Model
 /// Tasks are created and changed only by joins. This file has the only code that mutates records
 /// and collected dots; the extensions decide when. Other components only read the table.
 package struct TaskTable: Sendable {
-    /// This node.
+    /// The ID of the node that holds this replica.
     package let node: NodeID
     /// The table's limits and intervals.
     package let configuration: TableConfiguration
@@ -34,7 +34,7 @@ package struct TaskTable: Sendable {
     /// Collected records that were still on disk at startup; dropped with the first event.
     private var collectedAtStart: [TaskID] = []
 
-    // Components that maintain their own invariants.
+    // The following components each maintain their own invariants.
     var issuer: DotIssuer
     /// Maps each submission dot to its task.
     var birthIndex = DotIndex()
@@ -158,7 +158,7 @@ package struct TaskTable: Sendable {
         }
     }
 
-    /// Updates the next write, the history and the links after a record has changed.
+    /// Adds a changed record to the next disk write, and updates the history and the indexes.
     private mutating func noteChange(_ taken: TaskRecord.Taken, of id: TaskID, at now: Instant) {
         // Add the record to the next write, unless an earlier change already did.
         if taken.revisionBefore <= writes.gatheredFrom { writes.next.changed.append(id) }
@@ -191,7 +191,8 @@ package struct TaskTable: Sendable {
     ) {
         guard record.content.close != nil else { return }
         if let time = taken.replacedCloseTime { closed.rerank(record, from: time) }
-        // `wasPart` differs from the new kind only if a task reused a chunk's or page's ID.
+        // A replaced submission differs in `isFolded` only if a task reused the ID of a chunk or
+        // result page.
         let wasPart = taken.replacedSubmission.map { $0.content.spec.kind.isFolded }
         let wasInHistory = !taken.isCloseNew && !(wasPart ?? record.kind.isFolded)
         if record.kind.isFolded {
@@ -220,7 +221,7 @@ package struct TaskTable: Sendable {
 
     /// The result of looking up a delta's task before its batch is merged.
     struct Sight {
-        /// The position of the task's record.
+        /// The position of the task's record in `tasks`.
         var place: Tasks.Position
         /// Whether the delta can be merged into the record as of `revision`.
         var fit: TaskRecord.Fit

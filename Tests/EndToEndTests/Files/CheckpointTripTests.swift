@@ -3,7 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Long jobs keep their progress; `Scripts/trials/checkpoint` tries a real training loop.
+/// Checkpoints save a long task's progress; `Scripts/trials/checkpoint` tests a real training loop.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointTripTests {
     /// Creates a job that appends "run" to its checkpoint when an attempt starts, and "stop" on

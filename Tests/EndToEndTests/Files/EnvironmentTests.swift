@@ -53,7 +53,8 @@ struct EnvironmentTests {
         logged "$id" 'c ACGT'
         """#
 
-    /// `same COMMAND…` checks that a task prints what the command prints locally.
+    /// A shell script; its helper `same COMMAND…` checks that a command prints the same as a task
+    /// and locally.
     private static let shell = #"""
         same() { expected=$("$@"); [ "$(client run --here ${with:-} "$@")" = "$expected" ]; }
         unset LANGUAGE $(env | grep -Eo '^(PYTHON|LC_)[A-Z_]+')

@@ -100,7 +100,7 @@ struct ResultPropertyTests {
         }
     }
 
-    /// Runs one seed, and returns how many differences were reported.
+    /// Runs one seed, and returns how many differences from a local run the client reported.
     private func tell(_ seed: UInt64, on cluster: TestCluster, isProject: Bool = false) async throws
         -> Int
     {

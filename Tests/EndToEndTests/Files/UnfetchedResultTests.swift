@@ -5,7 +5,8 @@ import Testing
 /// Results that nobody has downloaded yet, with real daemons, disks and the real client.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct UnfetchedResultTests {
-    /// `detach NAME WORD…` runs a task to its end; `fate TASK STATE` checks its results' state.
+    /// Shell functions: `detach NAME WORD…` runs a detached task to its end, and `fate TASK STATE`
+    /// checks the state of a task's results.
     private static let helpers = #"""
         detach() { client run -d --name "$@"; client wait "$1" || true; }
         fate() { [ "$(client status "$1" -o json | jq -r .results.state)" = "$2" ]; }

@@ -104,7 +104,7 @@ struct NodeRig {
         disk[space] = earlier.disk[space]
     }
 
-    /// The node's first key.
+    /// The node's key before any rotation.
     static let key = NodeKey(seed: Array(repeating: 7, count: NodeKey.seedSizeBytes))
 
     private static func node(

@@ -31,7 +31,7 @@ struct TableBench {
     /// its dots.
     var duplicateSuspicions = 0
     var submitFailures: [TaskID] = []
-    /// The peers that each replica reported as stalled.
+    /// For each replica, the peers whose disks it reported as stalled.
     var stalls: [Int: [NodeID]] = [:]
     var now = Instant(nanoseconds: 1)
     var random: SeededGenerator

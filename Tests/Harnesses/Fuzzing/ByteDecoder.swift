@@ -6,17 +6,17 @@ package import Model
 package struct ByteDecoder: Sendable {
     /// What a decoder guarantees about re-encoding a decoded value.
     package enum Form: Sendable {
-        /// Re-encoding gives the input bytes: each value has one encoding.
+        /// Decoding and re-encoding gives the input bytes: each value has one encoding.
         case canonical
         /// The first re-encoding may change the bytes, but further round trips do not.
         case settled
-        /// No guarantee: the value is never encoded, or only by other programs.
+        /// Re-encoding is not checked: the value is never encoded, or only by other programs.
         case unwritten
     }
 
-    /// The unique name, made of the target and the type or function.
+    /// The decoder's unique name: its target, and the type or function that it decodes with.
     package let name: String
-    /// The guarantee about re-encoded values.
+    /// What the decoder guarantees about re-encoding a decoded value.
     package let form: Form
     /// Decodes bytes and re-encodes the value; throws if they are refused, and never traps.
     package let rewrite: @Sendable ([UInt8]) throws -> [UInt8]

@@ -6,10 +6,10 @@ import Model
 /// `Scripts/fuzz --corpus` regenerates the files from real encodings. Inputs that the fuzzer found
 /// are listed below a file's "found" line, and are kept.
 package struct Corpus: Sendable {
-    /// The folder of the corpus files.
+    /// The folder of the fuzzing corpus's files.
     package var folder: URL
 
-    /// The size of the largest encoding that is kept, in bytes.
+    /// The size in bytes of the largest encoding that the fuzzing corpus keeps.
     package static let sizeBytesMax = 3_072
     /// How many encodings are kept for each decoder, not counting inputs that the fuzzer found.
     package static let countMax = 24

@@ -26,7 +26,7 @@ extension ByteDecoder {
 
 /// Bytes as hexadecimal digits.
 package enum Hex {
-    /// Two digits for each byte, in lower case.
+    /// The bytes as lower-case hexadecimal text.
     package static func text(_ bytes: [UInt8]) -> String {
         let digits = Array("0123456789abcdef".utf8)
         var text: [UInt8] = []
@@ -38,7 +38,7 @@ package enum Hex {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Parses the output of `text`; `nil` for anything else.
+    /// Parses hexadecimal text; `nil` if it is invalid.
     package static func bytes(_ text: some StringProtocol) -> [UInt8]? {
         let digits = Array(text.utf8)
         guard digits.count % 2 == 0 else { return nil }

@@ -2,7 +2,7 @@ import Model
 
 @testable import Gossip
 
-/// Short names for the components' queries that many tests use.
+/// Shortcuts for the queries of `Membership`'s components that many tests use.
 extension Membership {
     var boot: BootID { context.boot }
     var own: AliveStatement { local.alive }

@@ -8,12 +8,12 @@ struct Processors {
     struct Costs {
         var datagram: Duration
         var frame: Duration
-        /// The extra cost of a frame for each 1,000 bytes.
+        /// The extra CPU time for each 1,000 bytes of a received frame.
         var kilobyte = Duration.zero
-        /// The extra cost, at both ends, of the first frame between two machines.
+        /// The extra CPU time, on both machines, for the first frame between them.
         var handshake = Duration.zero
-        /// The extra cost of a change in a member's state, which the daemon logs, stores and passes
-        /// on.
+        /// The extra CPU time for a change in a member's state, which the daemon logs, stores and
+        /// forwards.
         var memberChange = Duration.zero
     }
 

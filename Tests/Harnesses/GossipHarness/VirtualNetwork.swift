@@ -51,7 +51,7 @@ final class VirtualNetwork {
         indirect case handled(Event)
     }
 
-    /// A packet as it was sent, for replays.
+    /// A sent packet, recorded so that a test can replay it.
     struct Recorded {
         var from: Int
         var to: Int

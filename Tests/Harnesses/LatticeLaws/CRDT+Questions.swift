@@ -1,7 +1,7 @@
 @testable package import CRDT
 
 extension DotSet {
-    /// Whether every dot of this set is in the other.
+    /// Whether every dot of this set is in `other`.
     package func isSubset(of other: DotSet) -> Bool {
         subtracting(other, limit: 1).isEmpty
     }

@@ -28,7 +28,7 @@ package struct LatticeLaws<Step, Value: Lattice & Equatable> {
         package var law: Law
         /// The seed that found the counterexample.
         package var seed: UInt64
-        /// The steps of a, b and c.
+        /// For each of the three values in the counterexample, the steps that build it.
         package var steps: [[Step]]
     }
 
@@ -122,12 +122,12 @@ package struct Splitmix: RandomNumberGenerator {
     /// The generator's entire state.
     package var state: UInt64
 
-    /// Starts a sequence.
+    /// Seeds the random generator.
     package init(state: UInt64) {
         self.state = state
     }
 
-    /// The next 64 bits.
+    /// The next 64 random bits.
     package mutating func next() -> UInt64 {
         state &+= 0x9E37_79B9_7F4A_7C15
         var z = state

@@ -24,11 +24,11 @@ struct TimedOperation<Operation> {
 /// Source: Wing and Gong, "Testing and Verifying Concurrent Objects" (1993), with the cache of
 /// visited configurations from Lowe, "Testing for Linearizability" (2017), as in Porcupine.
 struct LinearizabilityChecker<Object: SequentialObject> {
-    /// What a search found.
+    /// The result of a linearizability check.
     enum Verdict: Equatable {
         case linearizable
         case notLinearizable
-        /// The search was given up.
+        /// The checker gave up before it reached a result.
         case undecided
     }
 

@@ -3,7 +3,7 @@ import Raft
 
 @testable import Lock
 
-/// Short names for the components' queries that tests use most.
+/// Shortcuts for the queries of the lock's components that tests use most.
 extension LockNode {
     var engine: RaftEngine { log.engine }
     var table: LockTable { log.table }

@@ -12,7 +12,8 @@ struct TaskObject: SequentialObject {
 
     enum State: Hashable {
         case absent
-        /// Claimed; the token and session are unknown until an answer reveals them.
+        /// The task is claimed; the claim's token and session are unknown until an answer reveals
+        /// them.
         case held(Claim)
         case open(last: FencingToken)
         case closed(TaskOutcome)
@@ -48,7 +49,7 @@ struct TaskObject: SequentialObject {
         case open(Int, named: FencingToken?, Answer?)
         case expire(Int, SessionID)
 
-        /// The token that a release or a close names.
+        /// The fencing token of a release or close operation.
         var token: FencingToken? {
             switch self {
             case .release(_, let token, _), .close(_, let token, _, _): token
@@ -61,7 +62,8 @@ struct TaskObject: SequentialObject {
             return .acquire(node, session, answer)
         }
 
-        /// This operation with its answer; `nil` if the answer does not match.
+        /// This pending release or close with the lock's answer filled in; `nil` if the answer is
+        /// for another operation.
         func answeredEnd(token: FencingToken?, _ outcome: TaskOutcome?) -> Operation? {
             switch self {
             case .release(let node, let own, nil):

@@ -12,7 +12,7 @@ package final class KeptLogs: Sendable {
         ProcessInfo.processInfo.environment["MAGPIE_TEST_LOGS"].map { URL(fileURLWithPath: $0) }
         ?? URL(fileURLWithPath: #filePath + "/../../../../.build/test-logs").standardized
 
-    /// Where the logs go.
+    /// The folder in which a failed test's daemon logs are kept.
     package let folder: URL
     private let hasDaemons = Atomic(false)
     private let hasFailed = Atomic(false)

@@ -6,7 +6,8 @@ import Model
 enum RaftDecoders {
     static let all: [ByteDecoder] = [
         ByteDecoder(RaftEntry.self),
-        // Older versions did not record where in the log the node stopped voting.
+        // Older versions omit the log position at which the node stopped voting, so re-encoding may
+        // change the bytes.
         ByteDecoder(RaftHardState.self, .settled),
         ByteDecoder(RaftMembers.self),
         ByteDecoder(RaftMessage.self),
