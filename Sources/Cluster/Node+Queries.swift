@@ -62,7 +62,7 @@ extension Node {
 
     // MARK: Tasks
 
-    /// How many tasks one list page scans, since the scan blocks the node.
+    /// How many tasks are scanned for one page of a task list; the scan blocks the node.
     package static let listedMax = 128
 
     /// A task's status; `nil` if this node does not know it.
@@ -134,7 +134,7 @@ extension Node {
         return attempt.reason.message
     }
 
-    /// Finds a task's attempt for a forwarded connection; `unavailable` means that it may work later.
+    /// Finds the attempt to forward a connection to; an `unavailable` refusal may be retried.
     package func forwardTarget(of task: TaskID) -> Result<ForwardTarget, Refusal> {
         ForwardTarget.of(task, table, membership)
     }
@@ -147,7 +147,7 @@ extension Node {
 
     // MARK: Schedules
 
-    /// The schedules that are not removed, by ID.
+    /// All schedules except removed ones, sorted by ID.
     package func scheduleList(at now: Instant) -> [ScheduleStatus] {
         table.scheduleRecords.compactMap { schedule($0.id, at: now) }.filter { !$0.isRemoved }
     }

@@ -65,7 +65,7 @@ extension Node {
             names: Dictionary(memberNames) { first, _ in first })
     }
 
-    /// Each submitter's current share, computed without scanning the tasks.
+    /// Each submitter's current share of the cluster, computed without scanning the tasks.
     package var submitterShares: SubmitterShares {
         var queued: [TaskID: Int] = [:]
         for id in dispatcher.arrays.openIDs {

@@ -101,7 +101,7 @@ package struct Node: Sendable {
         act(at: now, emit: emit) { $0.step(event) }
     }
 
-    /// Runs `body` at this time, and then emits its effects.
+    /// Sets the node's time to `now`, runs `body`, and emits the resulting effects.
     mutating func act(at now: Instant, emit: (NodeEffect) -> Void, _ body: (inout Node) -> Void) {
         self.now = now
         body(&self)
@@ -132,7 +132,7 @@ package struct Node: Sendable {
         while content.folders.hasWork, isRunning, !isSuspended {
             perform(content.reviewFolders(replica.table, at: now))
         }
-        // A leaving node waits for its last claim to end, which any event may cause.
+        // Check after every event: any of them may end a leaving node's last claim.
         if lifecycle.isHandingOver { continueLeaving() }
         if lifecycle.drain.hasWork, !isSuspended { continueDraining() }
     }
@@ -205,7 +205,7 @@ package struct Node: Sendable {
     /// Whether the node has read its table, and has not halted.
     var isRunning: Bool { lifecycle.phase != .starting && lifecycle.phase != .halted }
 
-    /// Whether only gossip runs, because the node has halted or an earlier daemon may be alive.
+    /// Whether only gossip runs: the node has halted, or its previous daemon may still be running.
     private var isSuspended: Bool { membership.isProving || lifecycle.phase == .halted }
 
     private mutating func deadlineReached() {
@@ -305,7 +305,7 @@ package struct Node: Sendable {
 
     // MARK: Before and after each event
 
-    /// Adopts containers and requests a session, once no earlier daemon can be alive.
+    /// Adopts containers and requests a session, once this node's previous daemon cannot be alive.
     private mutating func startIfReady() {
         guard lifecycle.phase == .starting, !membership.isProving else { return }
         let isBootstrapping = lifecycle.start()

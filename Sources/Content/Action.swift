@@ -2,7 +2,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// What the components for file trees ask `Node` to do.
+/// What the components that manage file trees ask `Node` to do.
 package enum Action: TargetAction {
     case common(CommonAction)
     /// Write rows to disk; nobody waits for them.
@@ -34,7 +34,7 @@ package enum Action: TargetAction {
     case replyHolders(RequestID, [NodeID])
 }
 
-/// The timers of the components for file trees.
+/// The timers of the components that manage file trees.
 package enum ContentTimer: Sendable {
     case trees(TreeService.Timer)
     /// Time to resend a snapshot query, or to fail it.

@@ -3,7 +3,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// This node's part in keeping images, data sets and file trees on the nodes that need them.
+/// The component that keeps images, data sets and file trees on the nodes that need them.
 package struct ContentService: Sendable {
     /// Image names, and where each image is.
     package var images: ImageReplica
@@ -20,7 +20,7 @@ package struct ContentService: Sendable {
     /// The feature levels that the members support.
     package var features: FeatureGate
 
-    /// Starts from the catalogs, the features and the table that are on disk.
+    /// Restores the service from the catalogs, feature levels and task table on disk.
     package init(
         _ images: ImageReplica, _ data: DataReplica, _ features: FeatureGate,
         _ profile: TimingProfile, mutation: NodeMutation?, _ table: TaskTable, counter: QueryCounter
@@ -55,12 +55,12 @@ package struct ContentService: Sendable {
         return try data.change(change, for: request, wall: wall, at: now)
     }
 
-    /// Pins the versions of data sets that are kept now, and no others.
+    /// Protects the retained versions of data sets from deletion, and unpins all other versions.
     package mutating func pinData(wall: WallTime, at now: Instant) -> [Action] {
         trees.setDataSets(data.kept(at: wall), at: now)
     }
 
-    /// Nodes that probably store a tree, this one first; no peer is asked.
+    /// The nodes that probably store a tree, with this node first; no peer is queried.
     package func likelyHolders(of tree: BlobDigest, from node: NodeID) -> [NodeID] {
         var holders = trees.stored[tree] == nil ? [] : [node, trees.repair.partner(of: tree)]
         if let origin = trees.index[tree]?.origin {
@@ -106,7 +106,7 @@ package struct ContentService: Sendable {
         return .copy(tree, for: owner, copies: copies)
     }
 
-    /// The command to find a tree's holders; throws if too many searches are pending.
+    /// The command to find the nodes that store a tree; throws if too many searches are pending.
     package func locate(_ tree: BlobDigest, for owner: TreeSearches.Owner) throws(Refusal)
         -> TreeService.Command
     {

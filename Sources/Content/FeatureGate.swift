@@ -11,12 +11,12 @@ package struct FeatureGate: Sendable {
     private static let keyPrefix: UInt8 = 16
     /// The key of a stored flag that says the cluster has had a task with the `pause` policy.
     private static let pauseKey: [UInt8] = [18]
-    /// The most node names listed in a refusal.
+    /// The maximum number of node names listed in a refusal.
     private static let namesMax = 16
 
     /// This node's feature level.
     private let level: FeatureLevel
-    /// The members below the newest feature level that have not left and were not evicted.
+    /// The current members (not left or evicted) that lack the newest feature level.
     private var older: [MemberInfo] = []
     /// The highest feature level that every member supports.
     private var commonLevel: FeatureLevel
@@ -27,7 +27,7 @@ package struct FeatureGate: Sendable {
     /// The minimum feature level for joining nodes, even after the tasks that raised it are gone.
     package private(set) var floor = FeatureLevel.initial
 
-    /// Restores the forgotten members and the minimum level from disk.
+    /// Restores the forgotten nodes and the minimum feature level for joining from disk.
     package init(level: FeatureLevel, restored: DurableImage) {
         self.level = level
         commonLevel = level
@@ -53,7 +53,7 @@ package struct FeatureGate: Sendable {
         return peers.filter { !lacking.contains($0) }
     }
 
-    /// The refusal of a task or `action` that needs a level; `nil` if all members have it.
+    /// The refusal for a task or `action` that needs a feature level; `nil` if all nodes have it.
     package func refusal(of level: FeatureLevel, to action: String? = nil) -> Refusal? {
         guard !isOpen(level) else { return nil }
         let names = older.filter { $0.metadata.features < level && !isForgotten($0) }
@@ -79,7 +79,7 @@ package struct FeatureGate: Sendable {
     /// Why the cluster cannot store data sets; `nil` if it can.
     package var refusalOfData: Refusal? { refusal(of: .release6, to: "store data sets") }
 
-    /// Reads the members' levels, and sends the forgotten members to newly reachable peers.
+    /// Updates the nodes' feature levels, and tells newly reachable peers of forgotten nodes.
     mutating func update(_ membership: Membership, reachable: [NodeID]) -> [Action] {
         older = membership.members(below: .current).filter {
             $0.state != .left && $0.state != .evicted
@@ -98,15 +98,16 @@ package struct FeatureGate: Sendable {
         }
     }
 
-    /// Raises the feature level required to join if `spec` has the `pause` policy, which may leave
-    /// permanent lock entries.
+    /// Raises the feature level required to join if `spec` has `--on-partition pause`.
+    ///
+    /// A task with that policy may leave permanent entries in the lock.
     package mutating func note(_ spec: TaskSpec) -> [Action] {
         guard spec.onPartition == .pause, floor < .release5 else { return [] }
         floor = .release5
         return [.persist([.put(.identity, key: Self.pauseKey, value: [1])])]
     }
 
-    /// Records and broadcasts that an operator declared an older member gone.
+    /// Records and broadcasts that an operator declared a node with an older version gone.
     package mutating func forget(_ node: NodeID) -> [Action] {
         guard isEnabled, let member = older.first(where: { $0.id == node }) else { return [] }
         let message = BlobMessage.forgotten(node, incarnation: member.incarnation)
@@ -114,7 +115,7 @@ package struct FeatureGate: Sendable {
             + peers.map { .send(blobs: message, to: $0) }
     }
 
-    /// Records a peer's report that an older member was forgotten.
+    /// Records a peer's report that an operator declared a node with an older version gone.
     package mutating func learnForgotten(_ node: NodeID, incarnation: UInt64) -> [Action] {
         guard older.contains(where: { $0.id == node }), forgotten[node] ?? 0 < incarnation
         else { return [] }

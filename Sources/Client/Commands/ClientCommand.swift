@@ -134,7 +134,7 @@ extension ClientCommand {
         let count = first.hasPrefix("--node=") ? 1 : ["-N", "--node"].contains(first) ? 2 : 0
         guard count > 0, words.count > count else { return words }
         let rest = words.dropFirst(count)
-        // In a nested command such as `image ls`, put the option after the subcommand.
+        // In a nested command such as `image ls`, put `--node` after the subcommand.
         let isNested =
             rest.first == "nodes"
             && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)

@@ -20,7 +20,7 @@ struct CommonOptions: ParsableArguments {
 /// How lists are shown.
 enum Format: String, ExpressibleByArgument, CaseIterable { case table, wide, json, name }
 
-/// Options of commands that list.
+/// The options of the commands that print lists.
 struct ListOptions: ParsableArguments {
     @Option(name: .shortAndLong, help: .format) var output: Format = .table
 
@@ -44,7 +44,7 @@ struct RankOption: ParsableArguments {
 }
 
 extension ArgumentHelp {
-    /// The help of an argument that `Connection.findTask` resolves.
+    /// The help text for an argument that is a task's ID or name.
     static var taskIDOrName: ArgumentHelp {
         "Task ID, a unique prefix or suffix, a name (its newest task), or @last."
     }
@@ -54,7 +54,7 @@ extension ArgumentHelp {
         "Task ID, a unique prefix or suffix, a name (its newest task), or @last. ID_17 is member 17 of an array."
     }
 
-    /// The help of an argument with several tasks.
+    /// The help text for an argument that accepts several tasks.
     static var tasks: ArgumentHelp {
         ArgumentHelp("Task IDs, unique prefixes or suffixes, names, or @last.", valueName: "id")
     }

@@ -31,7 +31,7 @@ struct SlurmCommand: ParsableCommand {
             words[..<place].contains("slurm"), let client = LocalPath("/proc/self/exe").resolved,
             let node = try? CommonOptions.parse(words[..<place].filter { $0 != "slurm" }).node
         else { return }
-        // Validate the node: an empty variable would mean the local daemon.
+        // Validate the `-N` value: an empty `MAGPIE_NODE` would mean the local daemon.
         _ = try Connection(node)
         var process = JobProcess([client, "slurm"] + words[place...])
         process.variables["MAGPIE_NODE"] = node

@@ -11,12 +11,12 @@ package struct ClientFailure: Error {
     package var command: String?
     /// What failed, and what to do.
     package var cause: String
-    /// The action that did not happen as a result.
+    /// What was not done because of the failure; appended to the message.
     package var consequence: String?
     /// The underlying error, for code that inspects it.
     package var source: (any Error)?
 
-    /// The whole line, without the client's name.
+    /// The whole error message, without the `client:` prefix.
     package var message: String {
         (command.map { "\($0): " } ?? "") + cause + (consequence.map { "; \($0)" } ?? "")
     }

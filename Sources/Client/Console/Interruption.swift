@@ -21,7 +21,7 @@ package final class Interruption: Sendable {
     /// Records a signal that another handler caught.
     package func note(_ signal: Int32) { caught.store(signal, ordering: .relaxed) }
 
-    /// Catches the signals until the process exits.
+    /// Catches SIGINT, SIGTERM and SIGHUP from now until the process exits.
     package func begin() {
         for number in [SIGINT] + SignalSources.ends {
             sources.withLock {

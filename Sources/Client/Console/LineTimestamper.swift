@@ -2,7 +2,7 @@
 package struct LineTimestamper {
     private var lines: [[UInt8]] = [[], []]
 
-    /// The most bytes of a line that are buffered; a longer line is printed in parts.
+    /// The maximum number of bytes buffered for a line; a longer line is printed in parts.
     static let lineSizeBytesMax = 64 << 10
 
     /// Creates a timestamper with empty buffers.

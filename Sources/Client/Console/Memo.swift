@@ -1,7 +1,7 @@
 import Foundation
 import OperatingSystem
 
-/// A short text that the client saves on this machine; I/O errors just lose it.
+/// A short text that the client saves on this machine, ignoring I/O errors.
 package struct Memo: Sendable {
     private let path: String?
 
@@ -11,10 +11,10 @@ package struct Memo: Sendable {
     package static let advice = Memo("advice")
     /// The local symlinks that downloads may follow, since the user named them.
     package static let links = Memo("links")
-    /// The paths outside projects that the user has confirmed.
+    /// The paths outside their projects that the user has agreed to upload.
     package static let confirmations = Memo("confirmed", in: "XDG_CONFIG_HOME", or: ".config")
 
-    /// The most lines kept; the oldest are dropped first.
+    /// The maximum number of saved lines; the oldest are dropped first.
     private static let lineCountMax = 4_096
 
     private init(

@@ -31,7 +31,7 @@ package enum Output {
         throw failure
     }
 
-    /// Whether a stream goes to a terminal that was closed.
+    /// Whether the descriptor is a terminal that was closed.
     ///
     /// Writes to it start failing some time before the SIGHUP arrives.
     package static func isHungUp(_ descriptor: Int32) -> Bool {
@@ -89,7 +89,7 @@ package struct JSONText {
     /// The JSON, with control characters escaped.
     package let text: String
 
-    /// Wraps JSON as a node sent it.
+    /// Wraps a node's JSON response unchanged.
     package init(_ encoded: Data) {
         text = TerminalText.escapedJSON(String(decoding: encoded, as: UTF8.self))
     }

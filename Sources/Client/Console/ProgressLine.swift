@@ -7,7 +7,7 @@ package struct ProgressLine {
     var totalBytes: UInt64?
     var bytesPerSecond = 0.0
 
-    /// The space kept for the figures, so that the bar's width does not change with them.
+    /// The columns reserved for size, rate and time left, so that the bar's width stays constant.
     private static let figuresColumns = 44
     private static let barColumns = 8...40
     /// The longest estimate of remaining time that is shown.

@@ -6,7 +6,7 @@ package enum ShellHint {
         "source", "trap", "type", "ulimit", "umask", "unset", "until", "while",
     ]
 
-    /// Suggests `invocation sh -c …` for a command not found; `nil` if it has no shell syntax.
+    /// Suggests `sh -c` for a command that was not found; `nil` if it uses no shell syntax.
     package static func text(for command: [String], invocation: String) -> String? {
         guard let program = command.first,
             builtins.contains(program) || program.utf8.contains(where: isShellSyntax)

@@ -18,7 +18,7 @@ package struct TOMLReader {
         package let path: [String]
         /// The key's values; `nil` for a table heading.
         package let values: [Value]?
-        /// The entry's first line.
+        /// The number of the line on which the entry starts.
         package let line: Int
     }
 

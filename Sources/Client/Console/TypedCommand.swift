@@ -35,7 +35,7 @@ package struct TypedCommand: Sendable {
         own.withLock { $0?.settings = settings }
     }
 
-    /// The line up to the task's command.
+    /// The user's command line, up to where the task's command begins.
     package var start: String {
         let pairs = settings().compactMap(\.keyAndValue).filter {
             $0.key.allSatisfy { $0.isLetter || $0.isNumber || $0 == "_" }

@@ -3,7 +3,7 @@ import OperatingSystem
 
 /// A failed write to standard output or standard error.
 package struct WriteFailure: Error, Equatable {
-    /// The failed descriptor: 1 or 2.
+    /// The descriptor that could not be written: 1 or 2.
     package let descriptor: Int32
     /// The `errno`.
     package let code: Int32
@@ -14,7 +14,7 @@ package struct WriteFailure: Error, Equatable {
     /// Whether the reader closed the pipe, as `head` does, which is not a client error.
     package var isClosedPipe: Bool { code == EPIPE || code == ECONNRESET }
 
-    /// The stream and the cause.
+    /// The error message, which names the stream and the cause.
     package var message: String {
         guard !isClosedPipe else { return "the output pipe was closed" }
         let stream = descriptor == 2 ? "standard error" : "standard output"

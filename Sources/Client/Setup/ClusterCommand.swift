@@ -70,7 +70,7 @@ extension SavedCluster {
     }
 }
 
-/// `client cluster status`.
+/// `client cluster status`: shows the state of each host's node.
 struct ClusterStatusCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show each host's node, and what it enforces.",

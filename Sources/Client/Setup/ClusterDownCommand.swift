@@ -4,7 +4,7 @@ import Console
 import ControlAPI
 import Glibc
 
-/// `client cluster down`.
+/// `client cluster down`: stops the nodes on the cluster's hosts.
 struct ClusterDownCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "down", abstract: "Stop nodes and their tasks, and optionally delete them.",
@@ -93,8 +93,8 @@ struct ClusterDownCommand: ParsableCommand {
         let gone = hosts.filter { $0.failure == nil || force && $0.facts == nil }
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
-            // If a removed host ran a cluster member, also forget its entries under other user
-            // names. If it did not, those users may run nodes of their own there.
+            // If a removed host ran a node of this cluster, also forget its saved entries under
+            // other user names. Otherwise keep them: those users may run their own nodes there.
             return !gone.contains {
                 $0.host == host
                     || $0.report?.cluster != nil && $0.host.host == host?.host

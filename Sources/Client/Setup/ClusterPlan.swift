@@ -12,11 +12,11 @@ enum HostState {
     var report: HostReport? { if case .inspected(let report) = self { report } else { nil } }
 }
 
-/// What `up` does to each host; a pure function of the hosts' reports.
+/// What `client cluster up` does to each host; a pure function of the hosts' reports.
 struct ClusterPlan {
     enum Step: Equatable {
         case keep
-        /// Start a member that is down.
+        /// Start a node that belongs to the cluster but is stopped.
         case start
         /// Restart a running node to change its build, service or options.
         case restart
@@ -31,10 +31,10 @@ struct ClusterPlan {
     let steps: [Step]
     let build: BuildStamp
 
-    /// Plans a step for each of `hosts`.
+    /// Plans what to do on each of `hosts`.
     ///
     /// `others` are the saved cluster's remaining hosts, which are not changed. `isSeparate` asks
-    /// for a new cluster even if hosts that the user did not list have nodes.
+    /// for a new cluster even if nodes run on hosts that the user did not list.
     init(_ hosts: [Host], others: [Host] = [], build: BuildStamp, isSeparate: Bool = false) throws {
         let members = (hosts + others).filter { $0.state.report?.cluster != nil }
         try Self.check(members, build)

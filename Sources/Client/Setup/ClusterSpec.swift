@@ -15,7 +15,7 @@ struct ClusterSpec {
     }
 
     private(set) var hosts: [SSHHost] = []
-    /// Later settings win, and per-host settings win over global ones.
+    /// The daemon options to set; later ones win, and per-host ones win over global ones.
     private(set) var settings: [Setting] = []
     /// The values of `--set NAME+=VALUE`, which are appended to each host's existing values.
     private(set) var additions: HostOptions = [:]
@@ -77,7 +77,10 @@ struct ClusterSpec {
         }
     }
 
-    /// Appends the `--set NAME+=VALUE` values to the host's requested, or else `present`, options.
+    /// Appends the `--set NAME+=VALUE` values to a host's options.
+    ///
+    /// Each extends the values that the user requested, or else the host's current ones in
+    /// `present`.
     mutating func extend(_ present: HostOptions, of host: SSHHost) {
         for (option, added) in additions {
             let old = options(of: host)[option] ?? present[option] ?? []

@@ -4,7 +4,7 @@ import Foundation
 
 /// The table of hosts that `up` and `status` print.
 struct ClusterTable {
-    /// One host; also its form in JSON.
+    /// One host's row in the table, which is also its JSON representation.
     struct Row: Encodable {
         let host: String
         /// `up`, `unhealthy`, `stopped`, `absent` or `unknown`.
@@ -117,7 +117,7 @@ struct ClusterTable {
         }
     }
 
-    /// Why a running member is unhealthy.
+    /// Why a host's running node is unhealthy; `nil` if it is healthy.
     private static func ailment(_ report: HostReport, dead: [String]) -> String? {
         guard report.isRunning else { return nil }
         guard let node = report.node else { return "its daemon does not answer" }

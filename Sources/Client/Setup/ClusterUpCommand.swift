@@ -6,7 +6,7 @@ import Console
 import ControlAPI
 import Foundation
 
-/// `client cluster up`.
+/// `client cluster up`: starts a cluster, adds hosts, applies options or upgrades.
 struct ClusterUpCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "up", abstract: "Start a cluster, add hosts, apply options or upgrade.",
@@ -117,7 +117,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         return nil
     }
 
-    /// Installs first on one host per shared home folder, so that the others find its copy.
+    /// Installs the build, first on one host per shared home folder so that the others reuse it.
     private func install(_ build: ShippedBuild, on hosts: HostGroup) {
         guard !dryRun else { return hosts.each { try $0.install(build, keeps: false) } }
         var homes: Set<String?> = []
@@ -183,7 +183,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
                 + "-N \(member.host.node)")
     }
 
-    /// Saves this cluster's members, and keeps saved hosts that may still be members.
+    /// Saves the list of the cluster's hosts, keeping saved hosts that may still belong to it.
     private static func save(_ hosts: HostGroup) throws {
         guard let cluster = hosts.lazy.compactMap({ $0.report?.cluster }).first else { return }
         let saved = SavedCluster()

@@ -19,7 +19,9 @@ struct HostAccess {
         givenPassword = readsPassword ? try SecretInput.password(prompt: "sudo password: ") : nil
     }
 
-    /// Logs in to `hosts`, skipping aliases of `known`; `installs` means a build will be installed.
+    /// Logs in to `hosts`, except those that are aliases of a host in `known`.
+    ///
+    /// `installs` says whether a build will be installed on them.
     func open(
         _ hosts: [SSHHost], installs: Bool, onlyLooks: Bool = false, beside known: HostGroup = []
     ) throws -> HostGroup {

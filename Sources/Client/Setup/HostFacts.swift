@@ -6,7 +6,7 @@ struct HostFacts {
     enum Rights: Equatable {
         case root
         case rootless
-        /// Root through sudo; if sudo is denied, rootless unless `required`.
+        /// Run as root through sudo; if sudo is denied, fall back to rootless unless `required`.
         case sudo(required: Bool)
     }
 
@@ -46,9 +46,9 @@ struct HostFacts {
             + "2.34, as in Debian 12, Ubuntu 22.04 or RHEL 9"
     }
 
-    /// Whether to run the node as root; an existing node keeps its privileges.
+    /// Decides whether the node runs as root; an existing node keeps its privileges.
     ///
-    /// `isForNewNode` ignores files left by a failed `up`.
+    /// `isForNewNode` ignores files left by a failed `client cluster up`.
     func rights(wantsRootless: Bool, isForNewNode: Bool) -> Rights {
         if values["uid"] == "0" { return .root }
         if wantsRootless || hasOwnNode { return .rootless }

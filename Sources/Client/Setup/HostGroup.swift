@@ -8,7 +8,7 @@ typealias HostGroup = [HostSession]
 extension HostGroup {
     private static let widthMax = 32
 
-    /// Runs a step on each host that has not failed; an error fails that host alone.
+    /// Runs `step` on each host that has not failed; an error fails only that host.
     func each(width: Int = widthMax, _ step: @escaping @Sendable (HostSession) throws -> Void) {
         filter { $0.failure == nil }.all(width: width) { session in
             do {
@@ -19,7 +19,7 @@ extension HostGroup {
         }
     }
 
-    /// Runs a step on all hosts, and waits for them.
+    /// Runs `step` on all hosts in parallel, and waits until all are done.
     func all(width: Int = widthMax, _ step: @escaping @Sendable (HostSession) -> Void) {
         let (places, running) = (DispatchSemaphore(value: width), DispatchGroup())
         for session in self {

@@ -8,7 +8,7 @@ import Glibc
 final class HostLogins {
     private var shared: [Gateway: SharedGateway] = [:]
 
-    /// The most concurrent logins; by default, a jump host's sshd starts dropping them at ten.
+    /// The limit on concurrent logins; by default, a jump host's sshd starts dropping them at ten.
     private static let loginsMax = 8
 
     func connect(_ group: HostGroup) {

@@ -4,15 +4,15 @@ import ControlAPI
 ///
 /// Each becomes one line for a POSIX `sh`. Only numbers and a build's name are inserted unquoted.
 enum HostScript {
-    /// Marks each command line, so that a password left unread by sudo is never executed.
+    /// The prefix of each command sent, so that a password left unread by sudo is never executed.
     static let tag = "magpie-run:"
-    /// The command that runs tagged lines from standard input; valid in every login shell.
+    /// The command that runs input lines that start with `tag`; valid in every login shell.
     static let shell =
         #"sh -c 'while read -r tag line; do case $tag in \#(tag)) eval "$line";; esac; done'"#
 
     private static let hostName = #"$(uname -n | tr -c 'A-Za-z0-9.\n-' _)"#
 
-    /// Prints what `HostFacts` reads.
+    /// A script that prints the facts about a host that `HostFacts` parses.
     static let facts = #"""
         export LC_ALL=C;
         echo "system=$(uname -sm)"; echo "libc=$(getconf GNU_LIBC_VERSION 2>/dev/null)";
@@ -30,9 +30,12 @@ enum HostScript {
         [ ! -e ~/.local/lib/magpie/hosts/\#(hostName) ] || echo own-files=yes
         """#
 
-    /// Succeeds if sudo needs no password; otherwise `-v` shows whether a password would work.
+    /// A script that succeeds if sudo needs no password; otherwise `sudo -v` shows if one would
+    /// work.
     static let sudoState = "sudo -n sh -c : 2>/dev/null || { sudo -n -v; false; }"
-    /// Tests the password on the next line; the builtin `printf` keeps it off command lines.
+    /// A script that tests a sudo password read from standard input.
+    ///
+    /// The builtin `printf` keeps the password off command lines.
     static let sudoTrial =
         #"(IFS= read -r word; printf '%s\n' "$word" | sudo -k -S -p '' sh -c :)"#
 
@@ -48,12 +51,12 @@ enum HostScript {
                 : "base=~/.local/lib/magpie bin=~/.local/bin host=\(hostName)")
     }
 
-    /// Succeeds if the host has this build.
+    /// A script that selects this build, and succeeds if it is installed on the host.
     static func choose(_ build: BuildStamp) -> String {
         #"build=$base/builds/\#(build); [ -e "$build/BUILD" ]"#
     }
 
-    /// Succeeds if the host has any build, and prefers the one that its node runs.
+    /// A script that selects a build on the host, preferably its node's; fails if there is none.
     static let chooseAny = #"""
         for build in "$base/hosts/$host/build" "$base"/builds/*; do
             [ ! -e "$build/BUILD" ] || break;
@@ -61,12 +64,12 @@ enum HostScript {
         [ -e "$build/BUILD" ]
         """#
 
-    /// Selects the build of the node that root runs; fails if it is too old for `observe` requests.
+    /// A script that selects the build of root's node; it fails if that is too old for `observe`.
     static let chooseObserver = #"""
         build=/opt/magpie/hosts/local/build; echo '{"dial":{"_0":[]}}' | "$build/daemon" host agent
         """#
 
-    /// Succeeds if there are signs of a node that was set up by hand.
+    /// A script that succeeds if the host shows signs of a node that was set up by hand.
     static let hasNode = #"""
         if [ "$(id -u)" = 0 ]; then [ -e /var/lib/magpie/node.key ] || [ -e /etc/default/magpie ];
         else [ -e ~/.local/share/magpie/node.key ] || [ -e ~/.local/share/magpie-hosts/$host/node.key ];
@@ -79,7 +82,9 @@ enum HostScript {
         mkdir -p "$base/builds" "$base/hosts/$host" && df -Pk "$base/builds"
         """#
 
-    /// Unpacks an archive from standard input, and drains it so that the shell runs none of it.
+    /// A script that unpacks an archive from standard input.
+    ///
+    /// It always reads the whole archive, so that the shell never runs leftover bytes as commands.
     static func unpack(sizeBytes: Int, isCompressed: Bool) -> String {
         #"""
         part=$base/hosts/$host/part.$$;
@@ -97,7 +102,7 @@ enum HostScript {
         rm -rf "$part"; [ -e "$build/BUILD" ]
         """#
 
-    /// Selects the unpacked build in its temporary folder, without publishing it.
+    /// A script that selects the unpacked build in its temporary folder, without installing it.
     static let chooseUnpacked = "build=$part"
 
     /// Removes the temporary build, and any folders that are then empty.
@@ -113,7 +118,7 @@ enum HostScript {
         return #""$build/daemon" host agent -- "# + words.joined(separator: " ")
     }
 
-    /// Removes this host's files, and the programs unless another host still has files there.
+    /// A script that removes this host's files, and the programs unless another host shares them.
     static let uninstall = #"""
         rm -rf "$base/hosts/$host" && {
             [ -n "$(find "$base/hosts" -mindepth 2 ! -name lock 2>/dev/null)" ] || {

@@ -50,7 +50,9 @@ final class HostSession: @unchecked Sendable {
         isEmpty = facts?.mayHaveNode == false
     }
 
-    /// Gets `rights`, unless sudo needs a password; with `mayObserve`, read-only access will do.
+    /// Acquires the privileges in `rights`, unless sudo needs a password.
+    ///
+    /// With `mayObserve`, read-only access is enough.
     func take(_ rights: HostFacts.Rights, mayObserve: Bool = false) throws {
         guard case .sudo(let isRequired) = rights else {
             return try settle(isRoot: rights == .root)

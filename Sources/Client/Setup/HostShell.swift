@@ -101,7 +101,9 @@ struct HostShell {
         }
     }
 
-    /// Waits for the command; a `nil` subject prints nothing, as ssh may be prompting.
+    /// Waits for the remote command to finish, printing "waiting for `subject`" notices.
+    ///
+    /// A `nil` subject prints nothing, for when ssh may be prompting.
     private func outcome(awaiting subject: String?, within time: Duration = ChildProcess.silenceMax)
         throws -> Outcome
     {

@@ -2,17 +2,18 @@ import ControlAPI
 
 /// The daemon options that a new host inherits from the cluster's existing nodes.
 enum InheritedOptions {
-    /// The inherited options: those that `health` compares, except per-host ones (`shared-dir`).
+    /// The options that a new host inherits: those that `client health` compares between nodes,
+    /// except per-host ones (`shared-dir`).
     private static let names: Set = [
         "allow-cap", "allow-host-network", "allow-outbound-network", "allow-volume",
         "default-network", "default-on-partition", "default-registry", "log-max", "retain",
         "software-dir", "steal-policy",
     ]
 
-    /// The options that all members have, and for which `joiner` has no value of its own.
+    /// The daemon options that all of the cluster's nodes share, and that `joiner` has not set.
     static func among(_ reports: [HostReport], for joiner: HostReport) -> HostOptions {
         let members = reports.filter { $0.cluster != nil }
-        // Skip options that differ according to `health`, which also covers nodes not inspected.
+        // Skip options that differ between nodes per `client health`, which sees all nodes.
         let mixed = members.flatMap { $0.health?.findings ?? [] }.compactMap(\.option)
         return (members.first?.options ?? [:]).filter { name, values in
             names.contains(name) && !mixed.contains(name) && joiner.options?[name] == nil

@@ -43,7 +43,7 @@ struct NetworkCheck {
         }
     }
 
-    /// Marks hosts as failed if they have closed ports that `health` does not report yet.
+    /// Marks hosts as failed if they have closed ports that `client health` does not report yet.
     func report(_ closed: [String: String?]) {
         for session in hosts {
             guard let node = session.report?.node, case let ports?? = closed[node.id],

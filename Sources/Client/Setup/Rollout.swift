@@ -1,10 +1,11 @@
 import Console
 import ControlAPI
 
-/// Executes a `ClusterPlan`: starts stopped nodes, restarts others in turn, then adds new ones.
+/// Executes a `ClusterPlan`: starts stopped nodes, restarts changed nodes one at a time, and then
+/// adds new nodes.
 struct Rollout {
     let hosts: HostGroup
-    /// Members that stay as they are, and can admit new nodes.
+    /// The hosts whose nodes are in the cluster and are not changed; they can admit new nodes.
     let others: HostGroup
     let plan: ClusterPlan
     let spec: ClusterSpec
@@ -47,7 +48,7 @@ struct Rollout {
         session.report.map { $0.isCurrent && $0.changes.isEmpty } ?? false
     }
 
-    /// Starts, restarts or bootstraps members; returns the host whose failure ends the rollout.
+    /// Starts, restarts or bootstraps nodes; returns the host whose failure ends the rollout.
     private func changeMembers() async throws -> HostSession? {
         let changing = due(.start).filter {
             $0.report?.changes.isEmpty == false || $0.report?.build != plan.build
@@ -99,7 +100,7 @@ struct Rollout {
         }
     }
 
-    /// Refreshes the reports until they meet a condition, or the time is up.
+    /// Refreshes the hosts' reports until `isDone` accepts them, or a timeout expires.
     private func renewReports(until isDone: ([HostReport]) -> Bool) async throws {
         let deadline = ContinuousClock.now + Self.meetingTimeMax
         while true {

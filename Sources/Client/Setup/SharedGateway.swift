@@ -9,7 +9,7 @@ import OperatingSystem
 final class SharedGateway {
     private let folder: String
 
-    /// The control master's idle timeout; other hosts may be prompting meanwhile.
+    /// How long the shared ssh login may be idle, as while the user answers other hosts' prompts.
     private static let idleSecondsMax = 60
 
     /// Logs in, with prompts; `nil` for a `ProxyCommand`, or if the user has a control master.
@@ -44,7 +44,7 @@ final class SharedGateway {
         Files.remove(folder)
     }
 
-    /// The ssh options for using the master; if it is gone, ssh fails instead of logging in.
+    /// The ssh options to reuse the shared login; if it is gone, ssh fails instead of logging in.
     var settings: [String] {
         [
             "ProxyCommand=ssh -S \(socket) -o ControlMaster=no -o ProxyCommand=false -W '[%h]:%p' jump"

@@ -4,7 +4,7 @@ import Foundation
 import OperatingSystem
 import Synchronization
 
-/// The folder of programs that `up` copies to hosts.
+/// The folder of programs that `client cluster up` copies to hosts.
 final class ShippedBuild: Sendable {
     let stamp: BuildStamp
     /// The build's total size.
@@ -35,7 +35,7 @@ final class ShippedBuild: Sendable {
         }
     }
 
-    /// Has this build's daemon check the options.
+    /// Validates the daemon options in `spec` by running this build's daemon.
     func check(_ spec: ClusterSpec) throws {
         guard !spec.settings.isEmpty || !spec.additions.isEmpty else { return }
         let agent = try ChildProcess(Invocation(["\(folder)/daemon", "host", "agent"]))
@@ -47,10 +47,10 @@ final class ShippedBuild: Sendable {
         }
     }
 
-    /// The folder as two tar archives, which are packed when first needed.
+    /// The build's folder as two tar archives, which are packed when first needed.
     ///
-    /// The first has the build's own zstd, which unpacks the second: hosts may have only gzip, which
-    /// would take most of the time of `up`.
+    /// The first contains the build's own zstd, which unpacks the second. Hosts may have only gzip,
+    /// which would take up most of the run time of `client cluster up`.
     func archives() throws -> [[UInt8]] {
         try packed.withLock { packed in
             if packed.isEmpty {

@@ -2,7 +2,7 @@
 struct WaitNotice {
     /// The text after "waiting for".
     let subject: String
-    /// When the next line is due.
+    /// When the next "waiting for" notice is due.
     private(set) var due: ContinuousClock.Instant
     private let start: ContinuousClock.Instant
 

@@ -15,14 +15,14 @@ struct JobID: Hashable, Sendable {
 
     /// The range from which new job numbers are drawn.
     ///
-    /// They are short, and in hexadecimal none can be mistaken for a task ID's prefix until 2109.
+    /// The numbers are short, and until the year 2109 none is the hexadecimal prefix of a task ID.
     private static let drawn = 0x040_0000...9_999_999
-    /// How many random numbers are tried before giving up.
+    /// How many random job numbers are tried in search of an unused one.
     private static let drawsMax = 32
 
     init(number: Int) { self.number = number }
 
-    /// Reads what a user wrote; a step, as in `81234.batch`, stands for its job.
+    /// Parses a job ID; a step's ID, such as `81234.batch`, stands for its job.
     init(_ text: String) throws {
         // In an array member, replace its own `SLURM_JOB_ID` by a name like `81234_7`.
         let text =
@@ -61,7 +61,7 @@ struct JobID: Hashable, Sendable {
     /// - Throws: `ServerError` that names the tasks, if there are several.
     func task(_ connection: Connection) async throws -> TaskView? {
         guard suffix.count == JobNumber.digitCount else { return nil }
-        // Check the number: the node would also match the digits as an ID prefix.
+        // Verify the job number: the node also matches the digits as the prefix of a task ID.
         return try await connection.task(ifKept: suffix).flatMap {
             JobNumber.of($0.id) == number ? $0 : nil
         }
@@ -72,7 +72,9 @@ struct JobID: Hashable, Sendable {
     }
 }
 
-/// Task labels for the fields that Slurm's commands show, since task lists omit specs.
+/// The task labels that store the job fields which Slurm's commands show.
+///
+/// Labels are used because the API's task lists omit specs.
 enum JobLabel: String {
     case name, partition, cpus, tasks, memory, minutes, gpus, account, comment, dependency
     case folder, script, output, error, throttle

@@ -1,7 +1,9 @@
 import APIClient
 import ControlAPI
 
-/// A Slurm partition: the nodes labelled `partition=NAME`, or `KEY=VALUE` if that is its name.
+/// A Slurm partition: the nodes with the label `partition=NAME`.
+///
+/// A partition named `KEY=VALUE` instead consists of the nodes with that label.
 struct Partition: Sendable {
     /// The partition of all nodes, in which jobs run unless they name another.
     static let defaultName = "all"
@@ -10,7 +12,7 @@ struct Partition: Sendable {
     let name: String
     let nodes: [NodeView]
 
-    /// The label that its nodes have; `nil` for the default.
+    /// The node label that puts a node in this partition; `nil` for the default partition.
     var label: String? {
         name == Self.defaultName ? nil : name.isAssignment ? name : "\(Self.key)=\(name)"
     }

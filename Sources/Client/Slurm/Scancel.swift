@@ -28,7 +28,7 @@ struct Scancel: SlurmProgram {
             throw ClientFailure("the step \(step) is not supported: name the whole job")
         }
         ids = try JobID.list(arguments.operands)
-        // An unset variable in a script must not select all jobs.
+        // Reject an empty job ID: an unset variable in a script must not select all jobs.
         guard !ids.isEmpty || arguments.operands.isEmpty else {
             throw ClientFailure("Invalid job id: it is empty")
         }
@@ -82,7 +82,9 @@ struct Scancel: SlurmProgram {
         guard failures.isEmpty else { throw ClientExit(1) }
     }
 
-    /// The task's jobs that match `filter`; to cancel all unfinished members, the array as one job.
+    /// The task's jobs that match `filter`.
+    ///
+    /// If all unfinished members of an array are to be canceled, it returns the array as one job.
     private func selection(in task: TaskView, _ filter: JobFilter, _ list: JobList) async throws
         -> [Job]
     {
@@ -109,7 +111,7 @@ struct Scancel: SlurmProgram {
                     "fewer than \(ArraySpec.failureLimits.upperBound) members can be canceled "
                         + "without their array; cancel that with: scancel \(job.number)")
             }
-            // Go from the highest index, or a cancel could let the next member start.
+            // Cancel the highest index first, or a cancel could let the next array member start.
             _ = try await Connection.each(Array(indices.reversed())) { index -> UInt32? in
                 try await cancel(waiting: index, of: job, connection)
                 return index

@@ -49,7 +49,7 @@ extension SlurmTool {
     /// Runs the tool, and returns its exit code.
     package func run(_ words: [String], check: () throws -> Void) async -> Int32 {
         do {
-            // A step's command need not be UTF-8.
+            // Skip the UTF-8 check for a step, whose command may contain any bytes.
             if self != .srun || JobSite.current == nil { try check() }
             try await reporting { try await perform(words) }
         } catch let ending as ClientExit { return ending.code } catch let failure as ClientFailure {

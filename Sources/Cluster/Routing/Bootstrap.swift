@@ -58,8 +58,8 @@ extension NodeConfiguration {
             metadata.report?.options = nil
         }
         if !metadata.isWithinBounds { metadata.report?.grants = nil }
-        // If the metadata is too large, make room for the labels and the feature level. Drop the
-        // profile first: it only serves a warning.
+        // If the metadata is too large, drop fields to make room for the labels and the feature
+        // level. Drop the timing profile first: it is only used for a warning.
         if !metadata.isWithinBounds { metadata.profile = nil }
         if !metadata.isWithinBounds { metadata.report = nil }
         for fault in faults where features >= .release5 { metadata.add(fault) }

@@ -15,7 +15,7 @@ struct DiskTickets: Sendable {
 
     private var owners: [PersistTicket: Owner] = [:]
     private var last = PersistTicket(0)
-    /// A pending write, and when `watch` first saw it.
+    /// The pending write that is timed to detect a hung disk, and when the timing began.
     private(set) var awaited: (ticket: PersistTicket, since: Instant)?
 
     /// Issues the ticket for a write; the owner is `nil` when nobody waits for it.
@@ -25,7 +25,7 @@ struct DiskTickets: Sendable {
         return last
     }
 
-    /// Removes a ticket, and returns its owner.
+    /// Removes a disk write's ticket, and returns the component that asked for the write.
     mutating func redeem(_ ticket: PersistTicket) -> Owner? {
         if awaited?.ticket == ticket { awaited = nil }
         return owners.removeValue(forKey: ticket)

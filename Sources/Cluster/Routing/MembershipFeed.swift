@@ -2,7 +2,7 @@ import Gossip
 import Lock
 import Model
 
-/// Remembers the last state passed to and from membership, so that only changes are sent.
+/// Caches what `Node` last exchanged with the membership component, to pass on only changes.
 struct MembershipFeed: Sendable {
     /// The member list in the form that other components need.
     struct Update {
@@ -18,7 +18,7 @@ struct MembershipFeed: Sendable {
     /// The table's digest that membership piggybacks on its probes.
     private var digest: TableDigest?
 
-    /// Whether the last update was made from this revision of the members.
+    /// Whether the last update was made from this revision of the member list.
     func isCurrent(_ revision: UInt64) -> Bool { self.revision == revision }
 
     mutating func update(from membership: Membership) -> Update {

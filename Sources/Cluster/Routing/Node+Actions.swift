@@ -1,10 +1,10 @@
 import Gossip
 import Lock
 
-/// A deadline, and the target that set it.
+/// A timer, tagged with the component that set it.
 ///
-/// Timers are never canceled: the component checks whether one still matters when it expires. They share
-/// one heap, so those with the same deadline expire in the order in which they were set.
+/// Timers are never canceled: the component checks whether one still matters when it expires. They
+/// share one heap, so those with the same deadline expire in the order in which they were set.
 enum NodeTimer: Sendable {
     case content(ContentTimer)
     case execution(ExecutionTimer)

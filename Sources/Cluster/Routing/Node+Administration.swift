@@ -45,7 +45,7 @@ extension Node {
         perform(lifecycle.continueDraining(context))
     }
 
-    /// Continues leaving the cluster, once this node holds no claim and the lock agrees.
+    /// Continues leaving the cluster once this node has no containers, claims or claim requests.
     mutating func continueLeaving() {
         guard executor.supervisor.isEmpty, !dispatcher.scheduler.stealer.isAsking, !lock.hasClaims
         else { return }

@@ -29,7 +29,7 @@ extension Node {
             content.trees.setInTouch(true, at: now)
             sessionOpened(keeping: kept)
             perform(executor.lease.leaseExtended(until: leaseEnd, executor.supervisor))
-            // If the session kept a claim that this node gave up, open yet another session.
+            // If the new session inherited a claim that this node gave up, open another session.
             openSessionIfSafe()
         case .leaseExtended(let session, let leaseEnd):
             content.trees.setInTouch(true, at: now)
@@ -97,7 +97,7 @@ extension Node {
         }
         switch denial {
         case .heldBy, .notBefore, .noSession:
-            // Requeue the task: a change during the claim may have removed it from the queue.
+            // Requeue the task: it may have been dequeued while the claim request was pending.
             reconsider(task)
             dispatcher.scheduler.scheduleRetry(
                 of: task, after: denial, table.record(task), membership, at: now)
@@ -144,7 +144,7 @@ extension Node {
         perform(executor.lease.openSessionIfSafe(executor.supervisor, table))
     }
 
-    /// Reconciles the claims that a new session has kept with those of `ContainerSupervisor`.
+    /// Reconciles the claims that a new session inherited with this node's containers.
     private mutating func sessionOpened(keeping claims: [(TaskID, FencingToken)]) {
         lifecycle.sessionOpened()
         let kept = Set(claims.map { ContainerID(task: $0.0, token: $0.1) })

@@ -112,7 +112,9 @@ extension Node {
         perform(dispatcher.limits.peersChanged(content.features.peers(with: .release3), at: now))
     }
 
-    /// The lowest feature level that may join; submitter limits raise it, as old nodes ignore them.
+    /// The lowest feature level that a joining node must support.
+    ///
+    /// Submitter limits raise it, since older nodes would ignore them.
     var requiredFeatures: FeatureLevel {
         let needed = max(
             dispatcher.ledger.limits.isInForce ? .release3 : .initial,

@@ -55,7 +55,7 @@ extension Node {
             if record.isCancelRequested || dispatcher.arrays.isCanceled(record) {
                 supervisor(.end(claim, because: .canceled))
             }
-            // Dequeue a task held here, even if another daemon with our ID reported it lost.
+            // Dequeue a task that this node holds, even if a duplicate daemon reported it as lost.
             if executor.supervisor.answersFor(claim) { return dispatcher.scheduler.withdraw(task) }
             if let row = executor.lease.lostAttempt(of: record) {
                 return table(.writeAttempt(task, row))
@@ -87,7 +87,7 @@ extension Node {
         }
     }
 
-    /// Asks the lock for the tasks whose wait is over.
+    /// Asks the lock for claims on the queued tasks whose stealing delay has elapsed.
     mutating func claimTasks() {
         let mayAsk =
             lifecycle.phase == .active && executor.lease.allowsClaims && lock.mayAcquire

@@ -8,9 +8,9 @@ package struct NodeBoot: Sendable {
     var image: DurableImage
     /// The node's Ed25519 key pair, which the driver generates once.
     var key: NodeKey
-    /// The new key, if a rotation began before the restart; the disk says if it finished.
+    /// The new key, if a key rotation began before the restart; the disk records if it finished.
     package var nextKey: NodeKey?
-    /// Random at each start, and never loaded from disk.
+    /// Identifies this run of the daemon; random at each start, and never loaded from disk.
     package var bootID: BootID
     /// The seed of all the core's randomness, new at each start.
     var seed: UInt64
@@ -88,7 +88,7 @@ package struct NodeConfiguration: ReportSettings {
     package var history = HistoryLimits()
     /// How long a submission waits for copies on other nodes before it accepts fewer.
     package var ackWait: Duration = .seconds(2)
-    /// How many other nodes keep the end of each task's output; 0 for none.
+    /// How many other nodes keep the tail of each task's output; 0 for none.
     package var logCopies: Int = 2
     /// The version of this software.
     package var version: String = SoftwareVersion.text
@@ -96,7 +96,7 @@ package struct NodeConfiguration: ReportSettings {
     package var features = FeatureLevel.current
     /// Directories allowed for volumes and root file systems, as `client why` reports them.
     package var volumesAllowed: [String] = []
-    /// Capabilities beyond the usual ones that tasks may have, or `ALL`.
+    /// The Linux capabilities that tasks may have besides the default ones, or `ALL`.
     package var capabilitiesAllowed: [String] = []
     /// Whether tasks may have the node's own network.
     package var allowsHostNetwork: Bool = false
@@ -108,7 +108,7 @@ package struct NodeConfiguration: ReportSettings {
     package var defaultOnPartition = PartitionPolicy.pause
     /// Whether the node can freeze containers.
     package var canPause = true
-    /// The options that `health` compares between nodes; `nil` without a daemon.
+    /// The daemon options that `client health` compares between nodes; `nil` without a daemon.
     package var options: NodeOptions?
     /// Whether the node can limit what tasks write to disk.
     package var limitsDisk: Bool = false
@@ -126,7 +126,8 @@ package struct NodeConfiguration: ReportSettings {
     ///
     /// Anything but 1 is for simulations of many hours in which nothing fails.
     package var probeScale = 1
-    /// The number of nodes ever admitted at which operators are warned of `Membership.admittedMax`.
+    /// How many nodes must have been admitted in total before operators are warned that the cluster
+    /// is nearing `Membership.admittedMax`.
     ///
     /// The warning comes early enough to bootstrap another cluster.
     package var admittedWarned: Int = Membership.admittedMax / 4 * 3

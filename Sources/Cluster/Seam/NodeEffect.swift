@@ -30,7 +30,7 @@ package enum NodeEffect: Sendable {
     case readLog(LogReadID, ContainerID, LogStart, waitAtMost: Duration)
     /// Do something with the copy that this node keeps of another node's log.
     case logCopy(ContainerID, LogCopyCommand)
-    /// Measure what a container of this node uses, then answer `measured` in any case.
+    /// Measure a local container's resource usage; always answered by `measured`.
     case measure(MeasureID, ContainerID)
     /// Do something with this node's image store.
     case image(ImageStoreCommand)
@@ -40,7 +40,7 @@ package enum NodeEffect: Sendable {
     case execSession(ExecQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
     /// A key rotation is durable: replace the old key file, and renew the TLS identity.
     case keepKey(PublicKey)
-    /// Read the rules of an IANA time zone, then answer `timeZone` in any case.
+    /// Read the rules of an IANA time zone; always answered by `timeZone`, even on failure.
     case loadTimeZone(String)
     /// Check whether a task without an image would find these paths; answered by
     /// `systemFilesChecked`.

@@ -8,12 +8,12 @@ package enum NodeEvent: Sendable {
     case received([UInt8], from: PeerAddress, via: Channel)
     /// A stream with this member has closed; a hint that its daemon may have exited.
     case streamEnded(NodeID)
-    /// Everything in the write that the ticket names is on disk.
+    /// The disk write with this ticket is durable.
     case persisted(PersistTicket)
-    /// The write that the ticket names did not happen, nor will it (disk full, I/O error).
+    /// The disk write with this ticket has failed permanently (disk full, I/O error).
     case persistFailed(PersistTicket, reason: String)
     case container(ContainerID, ContainerEvent)
-    /// The answer to `confirmGuard`.
+    /// The guard has received this deadline; the answer to `confirmGuard`.
     indirect case guardConfirmed(LeaseLimit)
     /// A client asks for something; exactly one `reply` with this ID will follow.
     case request(RequestID, NodeRequest)
@@ -33,7 +33,7 @@ package enum NodeEvent: Sendable {
     indirect case timeZone(String, ZoneRules?)
     /// The answer to `checkSystemFiles`: the paths at which a task would find nothing.
     case systemFilesChecked(missing: [String])
-    /// The answer to `findPort`.
+    /// A free TCP port for a task's rank 0; the answer to `findPort`.
     case portFound(ContainerID, UInt16)
     /// The machine's measured load; sent at least every few seconds.
     case pressure(MachinePressure)

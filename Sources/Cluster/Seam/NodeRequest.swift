@@ -11,6 +11,7 @@ package enum NodeRequest: Sendable {
     /// Cancel a task; answered by `accepted` once the request is on this node's disk.
     case cancel(TaskID)
     /// Try to cancel a waiting array member that has its own chunk; answered by `accepted` at once.
+    ///
     /// The chunk's status shows whether a node claimed it first.
     case cancelMember(ChunkID)
     /// Cancel every open task and array that matches; answered by `canceled` once that is on this
@@ -34,12 +35,14 @@ package enum NodeRequest: Sendable {
     case openExecSession(TaskID, ExecSessionTarget)
     /// Continue an exec or attach session; answered by `execSession`.
     case execSession(ExecSessionHandle, ExecSessionCommand)
-    /// Join the cluster that the token names; answered by `joined` once that is on disk.
+    /// Join the cluster that issued the token; answered by `joined` once the membership is on disk.
     case join(seeds: [PeerAddress], token: String)
     /// Issue a join token with this lifetime and maximum number of uses (`nil`: unlimited);
     /// answered by `token` once its record is on disk.
     case issueToken(lifetime: Duration, usesMax: UInt32? = nil)
-    /// Revoke a token of this node, by its name or a prefix; answered by `accepted` once on disk.
+    /// Revoke a join token by its name or a prefix; only the node that issued it can.
+    ///
+    /// It is answered by `accepted` once the revocation is on disk.
     case revokeToken(String)
     /// Leave the cluster gracefully: give back claims, tell the others; answered by `accepted`.
     case leave
@@ -51,8 +54,9 @@ package enum NodeRequest: Sendable {
     /// Replace the node's key with this one; answered by `accepted` once this node sees the lock
     /// commit it.
     case rotateKey(NodeKey)
-    /// Force a new quorum on this node after a majority of voters is lost for good; `accepted` once
-    /// that is on disk, refused while a majority is alive.
+    /// Force a new quorum on this node after a majority of voters is permanently lost.
+    ///
+    /// It is answered by `accepted` once it is on disk, and refused while a majority is alive.
     case recoverLock
     /// Name a complete image in this node's store, or remove a name (`nil`); answered by `accepted`
     /// once that is on this node's disk.

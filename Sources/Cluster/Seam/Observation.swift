@@ -30,6 +30,6 @@ package enum Observation: Sendable {
     case lockLeader(NodeID?)
     /// The set of voters changed.
     case votersChanged([NodeID])
-    /// Something that an operator should read, and the task that it is about.
+    /// A message for the operator, and the task that it concerns, if any.
     case notice(Severity, String, task: TaskID? = nil)
 }

@@ -11,15 +11,15 @@ package struct DataCatalog: RegisterMap, Hashable, Sendable {
     /// The XOR of all rows' hashes, for comparing catalogs.
     private(set) var fingerprint: UInt64 = 0
 
-    /// How many names a catalog holds, removed ones included.
+    /// The maximum number of data set names, including removed ones.
     static let namesMax = 4_096
-    /// The most versions recorded per data set; enough for a week of hourly versions.
+    /// The maximum number of versions per data set; enough for a week of hourly versions.
     static let versionsMax = 256
 
-    /// How many names there are, removed ones included.
+    /// The number of data set names, including removed ones.
     package var count: Int { sets.count }
 
-    /// All rows, by name, and the newest first.
+    /// All data set versions, sorted by name and then newest first.
     package var rows: [DataVersion] { sets.sorted { $0.key < $1.key }.flatMap(\.value) }
 
     /// A data set's versions, newest first.
@@ -31,7 +31,7 @@ package struct DataCatalog: RegisterMap, Hashable, Sendable {
     /// The versions that nodes keep, in the order of `rows`.
     package func kept(at wall: WallTime) -> [DataVersion] { rows.filter { $0.isKept(at: wall) } }
 
-    /// The kept version whose digest starts with `version`, or else the current one.
+    /// The retained version whose digest starts with `version`; for `nil`, the current version.
     package func find(_ name: String, version: String?, at wall: WallTime) throws(Refusal)
         -> DataVersion
     {
@@ -52,12 +52,12 @@ package struct DataCatalog: RegisterMap, Hashable, Sendable {
             "several versions of the data set \(name) start with \(version); give more digits")
     }
 
-    /// The versions still marked current although a later one is too, as after a partition.
+    /// The versions still marked as current despite a newer current one, as after a partition.
     var displaced: [DataVersion] {
         sets.sorted { $0.key < $1.key }.flatMap { $0.value.filter { $0.ending == nil }.dropFirst() }
     }
 
-    /// How many names have this owner, removed ones included.
+    /// How many data set names this submitter owns, including removed ones.
     func count(ownedBy owner: String) -> Int { sets.values.count { $0.first?.owner == owner } }
 
     /// A row's key: the name of its data set.

@@ -3,21 +3,21 @@ package import Model
 
 /// A client's change of a data set.
 package struct DataChange: Hashable, Sendable {
-    /// What is changed.
+    /// The kind of change to a data set.
     package enum Kind: Hashable, Sendable {
-        /// Make a tree that this node stores the current version.
+        /// Set the data set's current version to a tree that this node stores.
         case put(FileTree, samples: [UInt32])
-        /// Remove one earlier version, or with `nil` the whole set.
+        /// Remove one earlier version, or the whole data set if `version` is `nil`.
         case remove(version: String?)
     }
 
     /// The data set's name.
     package let name: String
-    /// What is changed.
+    /// The kind of change: adding or removing versions.
     package let kind: Kind
     let author: CatalogAuthor
 
-    /// Describes a change.
+    /// Creates a change to the data set `name`.
     package init(_ name: String, _ kind: Kind, by author: CatalogAuthor) {
         (self.name, self.kind, self.author) = (name, kind, author)
     }
@@ -28,7 +28,7 @@ extension DataCatalog {
     /// The most data set names, including removed ones, that an `isRestricted` author may own.
     private static let ownNamesMax = 1_024
 
-    /// Throws unless the author may add a version to a set.
+    /// Throws unless the author may add a version to the data set.
     package func checkPut(of name: String, by author: CatalogAuthor, at wall: WallTime)
         throws(Refusal)
     {
@@ -89,13 +89,13 @@ extension DataCatalog {
         }
     }
 
-    /// Resolves a task's data sets to fixed versions; a resubmission keeps those in `known`.
+    /// Pins a task's data sets to versions; a repeated submission keeps the versions in `known`.
     package func resolving(_ requested: TaskSpec, known: TaskSpec?, at wall: WallTime)
         throws(Refusal) -> TaskSpec
     {
         var spec = requested
         for (index, mount) in requested.data.enumerated() {
-            // Prefer the first submission's version, even if a repeat resolved another meanwhile.
+            // A repeated submission keeps its first version, even if another was resolved since.
             let version = mount.tree == nil ? mount.version ?? "" : ""
             let first = known?.data.first {
                 $0.name == mount.name && $0.path == mount.path

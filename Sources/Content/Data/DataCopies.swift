@@ -2,7 +2,7 @@ import Model
 
 /// Tracks this node's copies of data sets: their disk space, and which to evict when it runs short.
 struct DataCopies: Sendable {
-    /// The data set's name for the tree of each retained version.
+    /// Maps each retained version's tree digest to its data set's name.
     private var names: [BlobDigest: String] = [:]
     /// When peers were last asked to keep each version, so that this node could evict its copy.
     private var offered: [BlobDigest: Instant] = [:]
@@ -10,26 +10,27 @@ struct DataCopies: Sendable {
     /// How many other nodes must promise to keep a version before this node drops its copy.
     static let keptCount = 2
 
-    /// Sets the kept versions.
+    /// Sets the data set versions that the cluster retains.
     mutating func replace(with versions: [DataVersion]) {
         names = Dictionary(versions.map { ($0.tree.digest, $0.name) }) { first, _ in first }
         offered = offered.filter { names[$0.key] != nil }
     }
 
-    /// The disk space of stored data sets, counting each one's largest version, as versions share
-    /// blobs.
+    /// The disk space of the stored data sets.
+    ///
+    /// Only each data set's largest version is counted, since its versions share blobs.
     func diskBytes(in stored: TreeRetention) -> UInt64 {
         let sizes = names.map { ($0.value, stored[$0.key]?.diskBytes ?? 0) }
         return Dictionary(sizes, uniquingKeysWith: max).values.reduce(0, &+)
     }
 
-    /// How much of a tree is probably here, as part of another version of its set.
+    /// How many bytes of a tree this node probably has already, in another version of its data set.
     func sharedBytes(of tree: BlobDigest, in stored: TreeRetention) -> UInt64 {
         guard let name = names[tree] else { return 0 }
         return names.compactMap { $0.value == name ? stored[$0.key]?.diskBytes : nil }.max() ?? 0
     }
 
-    /// Picks a version to evict: the least recently used that is unneeded and was not tried since
+    /// Picks the least recently used version to evict, skipping those needed or picked since
     /// `time`.
     mutating func takeSpare(
         _ stored: TreeRetention, _ index: TreeIndex, notOfferedSince time: Instant, at now: Instant

@@ -4,17 +4,19 @@ package import Model
 /// A message that replicates the data sets between nodes with `FeatureLevel.release6`.
 typealias DataMessage = RegisterMessage<DataVersion>
 
-/// One node's copy of the `DataCatalog`, replicated and stored like image names.
+/// One node's replica of the catalog of data sets, which is gossiped and stored on disk.
 package struct DataReplica: Sendable {
     private let node: NodeID
     private var registers: RegisterReplica<DataCatalog>
     private var random: SeededGenerator
-    /// When the next replaced version expires, and when the last did, in case the clock goes back.
+    /// The next and the previous expiry time of a replaced version; the previous one detects a
+    /// clock that has gone back.
     private var nextExpiry, lastExpiry: WallTime?
     /// Whether rows have arrived since the last check for data sets with two current versions.
     private var hasNews = true
 
-    /// A `displaced` version's end time is rounded up to this, so all nodes write the same row.
+    /// The granularity to which a displaced version's end time is rounded up, so that all nodes
+    /// write the same row.
     private static let endStepMilliseconds: Int64 = 3_600_000
 
     /// Restores the catalog from disk, skipping undecodable rows, which other nodes have.
@@ -44,7 +46,7 @@ package struct DataReplica: Sendable {
         return kept
     }
 
-    /// Makes a change; the client is answered once this node's disk holds it.
+    /// Changes a data set; the client is answered once the change is on this node's disk.
     mutating func change(
         _ change: DataChange, for request: RequestID, wall: WallTime, at now: Instant
     ) throws(Refusal) -> [Action] {
@@ -83,7 +85,8 @@ package struct DataReplica: Sendable {
     mutating func keepHouse(wall: WallTime, at now: Instant) -> [Action] {
         var result = actions(for: registers.retryWrites(), at: now)
         if hasNews {
-            // End displaced versions now, so their 7-day retention starts after the partition.
+            // Mark versions that lost to a concurrent `put` as ended now, so that their 7-day
+            // retention starts after the partition.
             let step = Self.endStepMilliseconds
             let end = WallTime(
                 milliseconds: (DataVersion.bounded(wall).milliseconds / step + 1) * step)

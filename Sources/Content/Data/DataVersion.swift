@@ -6,9 +6,9 @@ package struct DataVersion: Hashable, Sendable {
     package enum Ending: UInt8, Sendable {
         /// A later `put` superseded this version without knowing of it, as during a partition.
         case displaced = 1
-        /// A later `put` replaced it.
+        /// A later `client data put` replaced this version.
         case replaced = 2
-        /// Its owner or an admin removed it.
+        /// The data set's owner or an admin removed the version.
         case removed = 3
     }
 
@@ -18,13 +18,13 @@ package struct DataVersion: Hashable, Sendable {
     package var tree: FileTree
     /// The samples of the tree's `TreeSketch`.
     package var samples: [UInt32]
-    /// Who may replace or remove the set, besides admins.
+    /// The submitter who, besides admins, may replace or remove the data set.
     package var owner: String
-    /// The node that took the upload.
+    /// The node that received the upload.
     package var node: NodeID
-    /// The time of the `put`, or just after that of the previous version if that is later.
+    /// When this version was uploaded, raised if needed to be after the previous version's time.
     package var created: WallTime
-    /// Why the version ended; `nil` while it is current.
+    /// Why this is no longer the data set's current version; `nil` while it is.
     package var ending: Ending?
     /// When the version stopped being current; zero while it is current.
     var ended = WallTime(milliseconds: 0)
@@ -39,7 +39,7 @@ package struct DataVersion: Hashable, Sendable {
         ending == nil || ending == .removed ? nil : ended + Self.keptTime
     }
 
-    /// Whether nodes keep the version, and new tasks may name it.
+    /// Whether nodes still keep this version, so that new tasks can mount it.
     package func isKept(at wall: WallTime) -> Bool {
         ending == nil || keptUntil.map { wall < $0 } == true
     }
@@ -56,8 +56,9 @@ package struct DataVersion: Hashable, Sendable {
         (created, node, tree.digest) > (other.created, other.node, other.tree.digest)
     }
 
-    /// Whether this row wins a merge with another for the same version: by later `put`, then
-    /// `ending`.
+    /// Whether this row wins a merge with another row for the same version.
+    ///
+    /// The later `put` wins, and then the higher `ending`.
     func supersedes(_ other: DataVersion) -> Bool {
         let own = (created, node, ending?.rawValue ?? 0, ended)
         let rival = (other.created, other.node, other.ending?.rawValue ?? 0, other.ended)
@@ -70,7 +71,7 @@ package struct DataVersion: Hashable, Sendable {
 }
 
 extension DataVersion: WireCodable {
-    /// Writes all properties.
+    /// Encodes the version with all its fields.
     package func encode(into writer: inout ByteWriter) {
         writer.string(name)
         tree.encode(into: &writer)
@@ -82,7 +83,7 @@ extension DataVersion: WireCodable {
         writer.varint(UInt64(ended.milliseconds))
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes a version, checking each field's bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         name = try reader.string(max: TaskFilter.nameSizeBytesMax)
         tree = try FileTree(from: &reader)

@@ -22,7 +22,8 @@ package struct FolderKeeper: Sendable {
     private let mutation: NodeMutation?
     private var shortage: FolderShortage
     private var entries: [TaskID: [FencingToken: Entry]] = [:]
-    /// The tasks that have kept folders, by their `Entry.owner`.
+    /// The tasks with kept folders, keyed by the task or array whose collection deletes the
+    /// folders.
     private var owned: [TaskID: Set<TaskID>] = [:]
     private var changed: Set<TaskID> = []
     private var count = 0

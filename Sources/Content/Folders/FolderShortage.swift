@@ -8,16 +8,16 @@ import Table
 struct FolderShortage: Sendable {
     /// The order of eviction.
     private enum Tier: Comparable {
-        /// The task's results were fetched, or it has none.
+        /// The eviction tier of a folder whose task's results were fetched, or whose task has none.
         case released
         /// The folder is from an earlier attempt: the task has run again, or will.
         case earlier
         case result
     }
 
-    /// How many folders a node keeps; each takes some inodes and some of the daemon's memory.
+    /// The maximum number of kept folders on a node; each uses inodes and daemon memory.
     static let countMax = 65_536
-    /// How many folders one step evicts if inodes run out; a folder's inode count is unknown.
+    /// How many folders are evicted at a time if inodes run out; a folder's inode count is unknown.
     private static let inodeBatchCount = 16
 
     private let timing: BlobTiming
@@ -53,7 +53,7 @@ struct FolderShortage: Sendable {
         if lacksInodes, isShort {
             chosenCount = max(chosenCount, min(Self.inodeBatchCount, isFull ? .max : spare.count))
         }
-        // Evict only if it helps: small folders do nothing for a disk that other programs filled.
+        // Evict only if that frees enough space to matter: other programs may have filled the disk.
         let total = ranked.reduce(UInt64(0)) { $0 &+ $1.1.sizeBytes }
         if isShort, total >= room.disk?.significantBytes ?? 0, total >= lacking || isFull {
             let ofSpare = spare.taking(room.workingShortage) { $0.1.sizeBytes }
@@ -61,7 +61,7 @@ struct FolderShortage: Sendable {
             chosenCount = max(chosenCount, ofSpare.count, ofAll.count)
         }
         let chosen = ranked.prefix(max(chosenCount, 0)).map(\.1)
-        // Restart the delays: freed space shows only after the deletion has finished.
+        // Restart the eviction delays: space counts as free only once the deletion has finished.
         if !chosen.isEmpty { (shortSince, fullSince) = (nil, nil) }
         return chosen
     }

@@ -3,7 +3,7 @@ package import Model
 
 /// The submitter who sets or removes the name of an image or a data set.
 package struct CatalogAuthor: Hashable, Sendable {
-    /// The submitter's name, which becomes the owner of a new name.
+    /// The submitter's name, which is recorded as the owner of a new image name or data set.
     let name: String
     /// Whether the author may change only the images and data sets that it owns.
     let isRestricted: Bool
@@ -11,7 +11,7 @@ package struct CatalogAuthor: Hashable, Sendable {
     /// How many image names a restricted author may own; removed names still count.
     static let namesMax = 2_048
 
-    /// Describes an author.
+    /// Creates the author of a catalog change.
     package init(name: String, isRestricted: Bool) {
         self.name = name
         self.isRestricted = isRestricted
@@ -19,7 +19,7 @@ package struct CatalogAuthor: Hashable, Sendable {
 }
 
 extension ImageCatalog {
-    /// Why an author may not change a name in any of its spellings; `nil` when it may.
+    /// Why an author may not change an image name, in any of its spellings; `nil` if it may.
     package func refusal(ofChanging name: ImageName, by author: CatalogAuthor) -> Refusal? {
         guard author.isRestricted else { return nil }
         for entry in liveSpellings(of: name).compactMap({ self[$0] })

@@ -7,14 +7,15 @@ package struct ImageEntry: Hashable, Sendable {
     package var digest: ImageDigest?
     /// The total size of the image's blobs, in bytes; for display.
     package var sizeBytes: UInt64
-    /// The version: wall-clock milliseconds, or the previous stamp plus 1 if that is more.
+    /// The entry's timestamp: wall-clock milliseconds, or the previous entry's plus 1 if that is
+    /// more.
     package var stamp: UInt64
     /// The node that made the change.
     package var node: NodeID
     /// The submitter who made the change; `nil` if it came through an older node.
     package var owner: String?
 
-    /// The highest valid stamp, so that increments cannot overflow.
+    /// The highest valid timestamp of a catalog entry, so that increments cannot overflow.
     static let stampMax: UInt64 = 1 << 56
 
     /// A total order over all entries of a name: by stamp, then by everything else.
@@ -50,7 +51,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// The fingerprint including owners; it equals `fingerprint` while no name has an owner.
     private(set) var fingerprintWithOwners: UInt64 = 0
 
-    /// How many names a catalog holds, removed ones included.
+    /// The maximum number of image names, including removed ones.
     static let namesMax = 16_384
 
     /// Makes an empty catalog.
@@ -59,7 +60,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// Whether the catalog has reached `namesMax`.
     var isFull: Bool { entries.count >= ImageCatalog.namesMax }
 
-    /// How many names there are, removed ones included.
+    /// The number of image names, including removed ones.
     var count: Int { entries.count }
 
     /// How many names a submitter owns, removed ones included.
@@ -70,8 +71,9 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
 
     /// The row of the image that a name refers to; `nil` if there is none.
     ///
-    /// The exact spelling is tried first: earlier versions kept `x` and `docker.io/library/x`
-    /// apart. `NAME@DIGEST` also matches the image with that digest, whatever it is called.
+    /// The exact spelling is tried first, since earlier versions treated `x` and
+    /// `docker.io/library/x` as different names. `NAME@DIGEST` also matches the image with that
+    /// digest, whatever it is called.
     package func resolve(_ name: ImageName) -> Row? {
         if let entry = entries[name], entry.digest != nil { return Row(name: name, entry: entry) }
         let others = liveSpellings(of: name).compactMap { spelling in
@@ -83,12 +85,12 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
             .map { Row(name: $0.key, entry: $0.value) }
     }
 
-    /// The spellings of a name that currently map to an image.
+    /// The equivalent spellings of an image name that currently map to an image.
     func liveSpellings(of name: ImageName) -> [ImageName] {
         name.spellings.filter { entries[$0]?.digest != nil }
     }
 
-    /// The rows that map to an image; of equivalent spellings for one image, only the shortest.
+    /// The rows to list: no removed names, and only the shortest of a name's equivalent spellings.
     package var listed: [Row] {
         rows.filter { row in
             row.entry.digest != nil
@@ -96,12 +98,12 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
         }
     }
 
-    /// All rows by name, removed ones included.
+    /// All rows, sorted by image name, including removed names.
     var rows: [Row] {
         entries.map { Row(name: $0.key, entry: $0.value) }.sorted { $0.name < $1.name }
     }
 
-    /// The images that have a name, in rising order.
+    /// The digests of the images that have a name, sorted.
     var images: [ImageDigest] { Set(entries.values.compactMap(\.digest)).sorted() }
 
     /// The nodes on which the image was given a name, sorted.
@@ -139,7 +141,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
 
 /// The encoding that every release can read, without the owner; see `ImageMessage.ownedRows`.
 extension ImageCatalog.Row: WireCodable {
-    /// Writes the name and its entry.
+    /// Encodes the image name and its entry.
     package func encode(into writer: inout ByteWriter) {
         name.encode(into: &writer)
         writer.bool(entry.digest != nil)
@@ -149,7 +151,7 @@ extension ImageCatalog.Row: WireCodable {
         entry.node.encode(into: &writer)
     }
 
-    /// Reads a row, within its bounds.
+    /// Decodes a row, checking each field's bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         name = try ImageName(from: &reader)
         let digest = try reader.bool() ? try ImageDigest(from: &reader) : nil

@@ -10,7 +10,7 @@ struct ImageCopyWaits: Sendable {
         let request: RequestID
         let row: ImageCatalog.Row
         let image: ImageDigest
-        /// When the wait ends even if a peer makes progress.
+        /// The hard deadline of the wait for image copies; a peer's progress does not extend it.
         let end: Instant
         var lastProgress: Instant
         var fetchedBytes: [NodeID: UInt64] = [:]
@@ -20,13 +20,13 @@ struct ImageCopyWaits: Sendable {
 
     private var waits: [ImageReadID: Wait] = [:]
 
-    /// How many requests wait at a time; more are answered at once.
+    /// How many requests may wait for image copies at a time; further ones are answered at once.
     static let waitsMax = 256
     /// How many peers are asked to copy one image.
     static let peersMax = 2
     /// The timeout while no peer makes progress.
     static let stallMax: Duration = .seconds(10)
-    /// The overall timeout.
+    /// The longest wait for an image's second copy, even while a peer makes progress.
     static let timeMax: Duration = .seconds(600)
     private static let intervalMin: Duration = .milliseconds(20)
     private static let intervalMax: Duration = .milliseconds(500)
@@ -47,7 +47,7 @@ struct ImageCopyWaits: Sendable {
             lastProgress: now, nextPoll: now)
     }
 
-    /// Asks peers again, and ends the waits that have no peer or no time left.
+    /// Polls the peers that copy images, and ends the waits that timed out or have no peer left.
     mutating func poll(_ peers: [NodeID], at now: Instant, emit: (ImageEffect) -> Void) {
         for id in waits.keys.sorted() {
             guard var wait = waits[id], wait.nextPoll <= now else { continue }

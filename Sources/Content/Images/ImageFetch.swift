@@ -1,6 +1,6 @@
 package import Model
 
-/// Reading an image chunk by chunk in messages, from a peer without `FeatureLevel.files`.
+/// The state of an image transfer in messages, from a peer too old for `FeatureLevel.files`.
 struct ChunkTransfer: Sendable {
     var parts: [ImagePart] = []
     /// The pending read request and its deadline.
@@ -12,8 +12,8 @@ struct ChunkTransfer: Sendable {
 
     /// How long a source may take for one chunk.
     static let answerWait: Duration = .seconds(5)
-    /// The most checks for an image's missing blobs: one for the manifest, one for the blobs that
-    /// it lists, and a few more for damaged ones.
+    /// The maximum number of checks for an image's missing blobs: one for the manifest, one for the
+    /// blobs that it lists, and a few more for damaged blobs.
     static let roundsMax = 8
     /// How many read requests from peers are served at a time; the rest must retry.
     static let servingMax = 64
@@ -21,11 +21,12 @@ struct ChunkTransfer: Sendable {
 
 /// Fetches, stores and serves images.
 ///
-/// `FetchQueue` picks the sources. The driver reads from those with `FeatureLevel.files`.
+/// `FetchQueue` picks the source peers. The driver transfers the blobs if the peer supports
+/// `FeatureLevel.files`.
 extension ImageReplica {
     // MARK: Fetching
 
-    /// Queues a fetch; `isNeeded` if something waits for it.
+    /// Queues an image's fetch; `isNeeded` means that it is awaited, and not just a replica.
     mutating func fetch(_ digest: ImageDigest, isNeeded: Bool, emit: (ImageEffect) -> Void) {
         let isNew = fetches[.image(digest)] == nil
         if fetches.add(.image(digest), isNeeded: isNeeded) {
@@ -124,7 +125,7 @@ extension ImageReplica {
 
     // MARK: Chunks from older peers
 
-    /// Asks the current source for the next bytes.
+    /// Requests the image's next bytes from the current source peer.
     private mutating func ask(
         _ digest: ImageDigest, at now: Instant, emit: (ImageEffect) -> Void
     ) {
@@ -195,7 +196,8 @@ extension ImageReplica {
 
     // MARK: Places
 
-    /// The peers to ask for an image: where it was named, then its assigned replicas, then any.
+    /// The peers to ask for an image, in order: the nodes that gave it a name, the nodes assigned
+    /// to store it, and then random peers.
     private mutating func sources(of digest: ImageDigest) -> [NodeID] {
         let present = Set(peers)
         var order = catalog.origins(of: digest).filter { present.contains($0) }

@@ -15,7 +15,7 @@ enum ImageMessage {
     case answer(ImageReadID, ImageChunk?)
     /// Store this name and its image, and report progress; repeated until it is done.
     case copy(ImageReadID, ImageCatalog.Row)
-    /// Whether name and image are on the sender's disk, and how much it has fetched so far.
+    /// Whether the sender has stored the image and its name, and how much it has fetched so far.
     case copied(ImageReadID, isDone: Bool, fetchedBytes: UInt64)
 
     private enum Kind: UInt8 {
@@ -110,7 +110,7 @@ enum ImageMessage {
 extension ImageCatalog.Row {
     /// The disk writes that store the row.
     ///
-    /// The owner has a key of its own, which an older version skips.
+    /// The owner is stored under a separate key, which older Magpie versions skip.
     var writes: [DurableWrite] {
         let key = Array(name.storedText.utf8)
         let plain = DurableWrite.put(.images, key: key, value: encoded)

@@ -11,7 +11,7 @@ package enum ImageEvent {
     case name(
         RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime,
         by: CatalogAuthor? = nil)
-    /// A client waits until a second node has this name and its image.
+    /// A client asks to wait until a second node stores this image name and its image.
     case copy(RequestID, ImageName)
     /// A container needs the image here.
     case need(ImageDigest)
@@ -19,7 +19,7 @@ package enum ImageEvent {
     case progress(ImageDigest, receivedBytes: UInt64)
     /// The driver has finished reading an image from one peer.
     case fetched(ImageDigest, FetchResult)
-    /// A write has succeeded or failed.
+    /// A disk write of the image catalog has succeeded or failed.
     case persisted(RegisterTicket, isDone: Bool)
     /// `nextDeadline` has passed.
     case deadlineReached
@@ -35,31 +35,31 @@ package enum ImageEffect {
     case store(ImageStoreCommand)
     /// Have the driver read the image from a peer; answered by `fetched`.
     case fetch(ImageDigest, from: NodeID)
-    /// The image is here.
+    /// The image is stored on this node.
     case ready(ImageDigest)
     /// The image cannot be fetched now.
     case unavailable(ImageDigest, reason: String)
-    /// The name is on this node's disk.
+    /// The change to the image name is on this node's disk.
     case named(RequestID)
-    /// The wait for a second copy has ended, with this many disks holding name and image.
+    /// The wait for an image's second copy has ended; `copies` nodes store the image and its name.
     case copied(RequestID, copies: Int)
-    /// The request was refused, or its name could not be written to disk.
+    /// The request to change an image name was refused, or the change could not be written to disk.
     case refused(RequestID, Refusal)
     case dropped(reason: String)
 }
 
 /// One node's catalog of image names, and its fetches of images from other nodes.
 ///
-/// An image is stored on the node that named it, on the `keepersCount` members that its digest
-/// selects (rendezvous hashing: Thaler and Ravishankar 1998), and wherever it was needed.
+/// An image is stored on the node that gave it a name, on `keepersCount` nodes chosen by its digest
+/// (rendezvous hashing: Thaler and Ravishankar 1998), and on any node that needed it.
 package struct ImageReplica: Sendable {
     /// This node.
     package let node: NodeID
     var random: SeededGenerator
     private var names: RegisterReplica<ImageCatalog>
-    /// The peers that support blob transfers by the driver; older ones send images in messages.
+    /// The peers whose driver can transfer blobs; older peers send images in messages.
     var blobPeers: [NodeID] = []
-    /// The peers whose release records who owns an image name.
+    /// The peers whose Magpie version records who owns an image name.
     var ownerPeers: Set<NodeID> = []
     /// The images that the store reported as complete.
     package var complete: Set<ImageDigest> = []
@@ -73,11 +73,11 @@ package struct ImageReplica: Sendable {
     private var copyWaits = ImageCopyWaits()
     var nextUpkeep: Instant?
 
-    /// The names that this node knows.
+    /// The image names that this node knows.
     package var catalog: ImageCatalog { names.map }
     var peers: [NodeID] { names.peers }
 
-    /// How many members keep an image besides those that need it.
+    /// How many nodes keep an image, besides the nodes whose tasks need it.
     static let keepersCount = 2
     /// How often a node checks for missing images that it should store.
     static let upkeepInterval: Duration = .seconds(30)
@@ -102,7 +102,8 @@ package struct ImageReplica: Sendable {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
-            // Sync image names at once, or a node that lacks one might replace an import by a pull.
+            // Sync image names at once, or a node that lacks a name might pull over an imported
+            // image.
             perform(names.peersChanged(peers), emit: emit)
             abandonSilentSources(at: now)
             expectUpkeep(at: now)
@@ -187,7 +188,7 @@ package struct ImageReplica: Sendable {
         emit: (ImageEffect) -> Void
     ) {
         let (known, digest) = (catalog[name], entry.digest)
-        // Update every spelling in use, since earlier versions look each up separately.
+        // Update all equivalent spellings of the name: earlier versions look each up separately.
         var spellings = catalog.liveSpellings(of: name)
         if digest != nil, !spellings.contains(name) { spellings.append(name) }
         guard !spellings.isEmpty else { return emit(.refused(request, .noImage(name))) }

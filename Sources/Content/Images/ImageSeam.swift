@@ -5,17 +5,17 @@ package typealias ImageReadID = Serial<ImageChunk>
 
 /// What a node asks of its image store; each is answered by one `ImageStoreEvent`.
 package enum ImageStoreCommand: Hashable, Sendable {
-    /// Check which parts of an image are stored; answered by `stock`.
+    /// Check which of an image's blobs are stored; answered by `stock`.
     case check(ImageDigest)
-    /// Read at most `ImageChunk.sizeBytesMax` bytes of a part; answered by `read`.
+    /// Read at most `ImageChunk.sizeBytesMax` bytes of an image's blob; answered by `read`.
     case read(ImageReadID, part: ImageDigest, offset: UInt64)
-    /// Write a chunk from a peer into an image's part; answered by `written`.
+    /// Write bytes from a peer into one of an image's blobs; answered by `written`.
     case write(image: ImageDigest, part: ImageDigest, ImageChunk)
 }
 
 /// An event from a node's image store.
 package enum ImageStoreEvent: Hashable, Sendable {
-    /// The reply to `check`.
+    /// Which of an image's blobs are stored; the reply to `check`.
     case stock(ImageDigest, ImageStock)
     /// The reply to `read`: bytes of an image's blob, or `nil` if the blob is not stored here.
     case read(ImageReadID, ImageChunk?)
@@ -28,9 +28,9 @@ package enum ImageStoreEvent: Hashable, Sendable {
 package enum ImageWriteResult: Hashable, Sendable {
     /// The chunk is stored; `next` is the offset of the next one.
     case stored(next: UInt64)
-    /// The part is complete, and matches its digest.
+    /// The image's blob is complete, and matches its digest.
     case finished
-    /// The part did not match its digest, and was discarded.
+    /// The image's blob did not match its digest, and was discarded.
     case corrupt
     /// The store cannot write the chunk (disk full, I/O error).
     case failed(reason: String)

@@ -26,7 +26,7 @@ package enum MissingImage {
         wait(of: record, failures: failures).map { "\($0.reason); \(remedy)" }
     }
 
-    /// The total backoff of a task's most recent attempts that lacked its image.
+    /// The total restart backoff after a task's latest attempts that failed for lack of its image.
     package static func backoffs(of record: TaskRecord) -> Duration {
         guard let image = record.spec.rootfs.imageDigest else { return .zero }
         let count = record.attempts.reversed().prefix { $0.started == nil }

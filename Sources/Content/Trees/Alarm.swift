@@ -16,7 +16,7 @@ struct Alarm: Sendable {
         return [.timer(.trees(timer), due: instant)]
     }
 
-    /// Whether an expired timer matches the current deadline; if so, clears the alarm.
+    /// Whether the alarm's deadline has passed; if so, clears the alarm.
     mutating func rings(at now: Instant) -> Bool {
         guard let instant = due, instant <= now else { return false }
         due = nil

@@ -4,7 +4,7 @@ package struct BlobCounts: Hashable, Sendable {
     package var storedTrees: Int
     /// How many trees the task table references.
     var namedTrees: Int
-    /// How many trees are being fetched, or wait for that.
+    /// How many trees are being fetched, or are queued for fetching.
     package var fetches: Int
     /// How many waits for copies on other nodes are pending.
     var copyWaits: Int

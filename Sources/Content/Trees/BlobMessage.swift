@@ -16,7 +16,7 @@ package enum BlobMessage: Equatable {
     case snapshotQuery(SnapshotID, ContainerID, path: String?)
     /// The snapshot, or why there is none; `nil` while it is being taken.
     case snapshotAnswer(SnapshotID, Result<FileTree, Refusal>?)
-    /// An operator declared this older member gone, at this incarnation.
+    /// An operator declared this node, which runs an older version, gone at this incarnation.
     case forgotten(NodeID, incarnation: UInt64)
     /// Which checkpoints of this task do you know? Only for nodes with `FeatureLevel.release3`.
     case checkpointQuery(UInt64, TaskID)
@@ -37,7 +37,8 @@ package enum BlobMessage: Equatable {
         var tree: BlobDigest
         /// The space that the tree takes on the sender's disk.
         var diskBytes: UInt64
-        /// Whether an unfinished task needs the tree; if not, it is kept only in spare room.
+        /// Whether an unfinished task needs the tree; if not, the peer stores it only if it has
+        /// spare space.
         var isUrgent: Bool
     }
 
@@ -45,13 +46,13 @@ package enum BlobMessage: Equatable {
     package enum KeepState: UInt8, Sendable {
         case fetching = 1
         case stored = 2
-        /// The transfer broke off; the next `keep` resumes it.
+        /// The tree's transfer was interrupted; the next `keep` request resumes it.
         case interrupted = 3
         /// The peer has no room, or is leaving.
         case refused = 4
     }
 
-    /// The most trees in one query.
+    /// The maximum number of trees in one query.
     package static let treesMax = 256
     /// How much of a refusal's text is sent.
     private static let refusalSizeBytesMax = 16 << 10
@@ -78,7 +79,7 @@ package enum BlobMessage: Equatable {
 }
 
 extension BlobMessage: WireCodable {
-    /// Writes the kind and its fields.
+    /// Encodes the message's kind and fields.
     package func encode(into writer: inout ByteWriter) {
         func begin(_ kind: Kind, _ number: UInt64) {
             writer.byte(kind.rawValue)

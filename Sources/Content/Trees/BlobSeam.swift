@@ -1,7 +1,7 @@
 package import Messaging
 package import Model
 
-/// A manifest in the blob store, which stands for all the blobs that it names.
+/// The manifest of an image or tree in the blob store; it stands for all the blobs that it lists.
 package enum BlobRoot: Hashable, Comparable, Sendable {
     /// An image.
     case image(ImageDigest)
@@ -55,7 +55,7 @@ package enum BlobCommand: Hashable, Sendable {
 
 /// What the blob store reports, in the order in which it happened.
 package enum BlobEvent: Hashable, Sendable {
-    /// The trees on disk when the daemon started; sent once, before any other of these events.
+    /// The trees on disk when the daemon started; sent once, before any other blob store event.
     case inventory([StoredTree])
     /// A tree is on disk: uploaded, fetched or made here. Sent before any reply about it.
     case stored(StoredTree)
@@ -73,7 +73,7 @@ package enum BlobEvent: Hashable, Sendable {
     case disk(DiskRoom)
     /// An attempt's outputs are on disk, as far as they could be stored.
     case outputsStored(ContainerID, AttemptOutputs)
-    /// An ended attempt's folder is kept until the core drops it; resent at each daemon start.
+    /// An ended attempt's folder stays on disk until the core deletes it; sent again at each start.
     indirect case folderKept(KeptFolder)
     /// A snapshot is on disk, or was not taken.
     case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)

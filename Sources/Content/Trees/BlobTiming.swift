@@ -10,17 +10,17 @@ package struct BlobTiming: Hashable, Sendable {
     ///
     /// A task that suddenly fills the disk is stopped, and its files deleted, within this time.
     package let shortageWait: Duration
-    /// How long the disk may be too full for any task before a kept result folder is evicted.
+    /// How long the disk must be too full for any task before evicting kept folders with results.
     package let fullDiskWait: Duration
     /// How long a replaced checkpoint is kept.
     let supersededGrace: Duration
-    /// How long an attempt waits for the members to report its task's checkpoints.
+    /// How long an attempt waits for the other nodes to report its task's checkpoints.
     package let inquiryWait: Duration
     /// How long a task waits for inputs that no node can get, before it fails.
     package let inputsWait: Duration
     /// How long storing a task's files may take.
     package let storeWait: Duration
-    /// How long storing a log alone may take.
+    /// The timeout for storing an attempt's log when it has no files to store.
     package let logStoreWait: Duration
     /// How long to wait for copies while no peer makes progress.
     let copyStall: Duration

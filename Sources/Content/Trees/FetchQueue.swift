@@ -23,7 +23,7 @@ package struct FetchQueue: Sendable {
         fileprivate(set) var tried: [NodeID] = []
         /// Whether the fetch is queued.
         fileprivate(set) var isWaiting = false
-        /// Why the last source failed.
+        /// Why fetching from the most recent source peer failed.
         fileprivate(set) var problem = FetchQueue.noHolder
         /// How many bytes have arrived, from all sources.
         fileprivate(set) var receivedBytes: UInt64 = 0
@@ -59,7 +59,8 @@ package struct FetchQueue: Sendable {
 
     subscript(root: BlobRoot) -> Fetch? { fetches[root] }
 
-    /// Registers a fetch without sources, or raises its priority; false if the queue is full.
+    /// Adds a fetch with no sources yet, or raises an existing one's priority; false if the queue
+    /// is full.
     mutating func add(_ root: BlobRoot, isNeeded: Bool) -> Bool {
         guard let fetch = fetches[root] else {
             guard fetches.count < FetchQueue.countMax else { return false }

@@ -20,12 +20,12 @@ package struct Unreachable: WordedError {
     var isRefused = false
     /// Whether the node's certificate failed verification.
     package var isDistrusted = false
-    /// Whether a daemon is there, but its socket is closed to this user.
+    /// Whether a daemon is running, but this user may not open its socket.
     var isDenied = false
     /// Whether the ssh login might succeed if it could prompt the user.
     var needsPrompt = false
 
-    /// The most failures of other nodes that one error message lists.
+    /// The maximum number of additional unreachable nodes that one error message lists.
     private static let othersShownMax = 4
 
     /// Whether an error while reading a response means that the connection broke.

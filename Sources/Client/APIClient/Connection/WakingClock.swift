@@ -10,7 +10,7 @@ package struct WakingClock {
     private var last: ContinuousClock.Instant
     private var total = Duration.zero
 
-    /// The most time that counts between two readings.
+    /// The longest gap between two clock readings that counts as elapsed time.
     static let gapMax: Duration = .seconds(2)
 
     private static let shared = Mutex(WakingClock(at: .now))

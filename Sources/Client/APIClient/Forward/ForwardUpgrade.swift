@@ -25,7 +25,7 @@ final class ForwardUpgrade: ChannelInboundHandler, RemovableChannelHandler,
     private var outcome: EventLoopPromise<Void>?
     private var refusal: Refused?
 
-    /// The largest refusal that is read, in bytes.
+    /// How many bytes are read of the node's error response to a refused upgrade.
     private static let refusalSizeBytesMax = 64 << 10
 
     private init(local: SpliceEnd, outcome: EventLoopPromise<Void>) {
@@ -114,7 +114,7 @@ extension Connection {
         }
     }
 
-    /// Throws up front the error that every connection to the task's port would get.
+    /// Throws early if connections to the task's port are bound to fail, with the same error.
     package func checkForwarding(to port: UInt16, of task: String) async throws {
         do {
             _ = try await askNewRoute(for: "forward ports") {

@@ -5,7 +5,7 @@ import Synchronization
 
 /// The local connections of a `PortForwarder`, and the attempt to which new ones go.
 final class ForwardedConnections: Sendable {
-    /// One run of the task.
+    /// One attempt of the task whose ports are forwarded.
     struct Attempt: Sendable {
         let task: String
         let number: Int
@@ -30,7 +30,7 @@ final class ForwardedConnections: Sendable {
 
     /// The most connections open at once; a node accepts 256 from one address.
     static let countMax = 200
-    /// How long the same problem is not reported again: a browser retries many times.
+    /// The minimum interval between reports of the same problem, since browsers retry often.
     private static let reportInterval: Duration = .seconds(10)
 
     private let state = Mutex(State())
@@ -42,7 +42,8 @@ final class ForwardedConnections: Sendable {
 
     func noteWait() { state.withLock { $0.isRunning = false } }
 
-    /// Notes that the task runs; connections to an earlier attempt, whose node may be gone, are closed.
+    /// Records the running attempt, and closes connections to the previous attempt, whose node may
+    /// be down.
     func noteAttempt(of task: TaskView, rank: Int? = nil, isStarting: Bool) {
         let stale: [any NIOCore.Channel]? = state.withLock { state in
             state.isRunning = true

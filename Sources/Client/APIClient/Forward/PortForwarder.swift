@@ -6,7 +6,7 @@ import NIOPosix
 import OperatingSystem
 import Splice
 
-/// Listens on loopback, and carries each connection to a task, wherever and whenever that runs.
+/// Listens on loopback, and forwards each connection to a task, on any node, once it runs.
 package final class PortForwarder: Sendable {
     private let node: Connection
     private let rank: Int?
@@ -16,7 +16,7 @@ package final class PortForwarder: Sendable {
     private static let retryInterval: Duration = .milliseconds(200)
     /// The interval for polling a running task.
     private static let watchInterval: Duration = .seconds(1)
-    /// How long after a task's start a connection waits for its program to listen.
+    /// For this long after a task starts, a connection waits for the task's program to listen.
     private static let startupTimeMax: Duration = .seconds(10)
     /// How long connections may take to deliver remaining data after the task ends.
     private static let drainTimeMax: Duration = .seconds(30)
@@ -89,7 +89,7 @@ package final class PortForwarder: Sendable {
         }
     }
 
-    /// Tries until the connection is joined to the task, or closed.
+    /// Retries until the local connection is spliced to the task's port, or is closed.
     private func carry(_ channel: any NIOCore.Channel, _ end: SpliceEnd, to port: UInt16)
         async throws
     {

@@ -10,7 +10,7 @@ package struct PortMapping: Hashable, Sendable {
     /// Where a browser finds the port.
     package var url: String { "http://127.0.0.1:\(local)" }
 
-    /// The most ports that one client forwards.
+    /// The maximum number of ports that one client forwards.
     static let countMax = 64
 
     /// Reads `[LOCAL:]PORT`, and docker's `127.0.0.1:LOCAL:PORT/tcp`.

@@ -4,7 +4,7 @@ import NIOHTTP1
 
 /// The routes for data sets.
 extension BlobAPI {
-    /// The kept versions of all data sets, or of one; by name, and the newest first.
+    /// The retained versions of all data sets, or of one, sorted by name and then newest first.
     package func dataSets(named name: String? = nil) async throws -> [DataView] {
         try await connection.askNewRoute(for: Self.action) {
             try await connection.call(

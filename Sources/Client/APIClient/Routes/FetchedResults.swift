@@ -2,16 +2,16 @@ import ControlAPI
 package import Model
 import NIOHTTP1
 
-/// Reports to the cluster which of a task's results are fully downloaded, so it need not keep them.
+/// Reports a task's fully downloaded results to the cluster, which then need not keep them.
 ///
-/// A failed report only makes nodes keep them longer, so it is neither retried nor shown.
+/// A failed report only makes nodes keep the results longer, so it is neither retried nor shown.
 package struct FetchedResults: Sendable {
     private let task: String
     private let connection: Connection
     private var trees: [BlobDigest] = []
     private var chunks: [Int] = []
     private var lastReport = ContinuousClock.now
-    /// The latest report, which completes after the earlier ones; downloads don't wait for it.
+    /// The task that sends the latest report, after all earlier ones; downloads don't wait for it.
     private var sending: Task<Void, Never>?
 
     /// How long an array's downloaded results are batched before they are reported.
@@ -49,6 +49,6 @@ package struct FetchedResults: Sendable {
         }
     }
 
-    /// Waits until all reports have ended.
+    /// Waits until all reports of fetched results have been sent, or have failed.
     package func wait() async { await sending?.value }
 }

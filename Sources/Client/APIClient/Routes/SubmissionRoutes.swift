@@ -3,7 +3,7 @@ package import ControlAPI
 package import Model
 import NIOHTTP1
 
-// A submission is repeated until a node has answered; its ID makes that harmless.
+// The routes that submit tasks; each retries until a node answers, which the task's ID makes safe.
 extension Connection {
     /// Submits a task; after a missed reply, retries for up to `absenceMax`.
     package func submit(_ request: SubmitRequest, absenceMax: Duration = Outage.lengthMax)
@@ -61,8 +61,10 @@ extension Connection {
         ("task", id.map { "client status \($0)" } ?? "client list")
     }
 
-    /// Posts with retries; if the submission may have been accepted, the error says how to check,
-    /// since resubmitting would run it twice.
+    /// Posts a submission, with retries.
+    ///
+    /// If it fails but may have been accepted, the error says how to check, since resubmitting
+    /// could run the task twice.
     private func submit<Reply: Decodable>(
         _ request: any Encodable & Sendable, to path: String,
         _ subject: (noun: String, look: String),

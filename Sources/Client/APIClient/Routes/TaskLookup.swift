@@ -15,7 +15,7 @@ extension Connection {
             do {
                 return try await task(idOrName)
             } catch let error as ServerError where [.notFound, .conflict].contains(error.code) {
-                // Try it as a name: names such as "20240131" look like partial IDs.
+                // Try the word as a name next: names such as "20240131" look like partial IDs.
                 failure = error
             }
         }
@@ -130,7 +130,7 @@ extension Connection {
     /// How many unfinished tasks are searched for a script with a given name.
     private static let suggestionScanMax = 200
 
-    /// The newest of the tasks with a name.
+    /// The newest task with a given name.
     private struct NamedTask {
         let name: String
         let id: String

@@ -10,7 +10,7 @@ extension TaskView {
     package func runTime(at now: WallTime) -> Duration? {
         guard let start = WallTime(api: started) else { return nil }
         if state == .running { return now - start }
-        // Use the attempt's end: a task may be lost or canceled long after it.
+        // Use the attempt's end time: the task may be marked lost or canceled much later.
         let end = attempts.isEmpty ? ended : attempts.last?.ended
         return isTerminal ? WallTime(api: end).map { $0 - start } : nil
     }

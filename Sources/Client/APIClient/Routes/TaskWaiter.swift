@@ -7,10 +7,10 @@ package struct TaskWaiter {
     let connection: Connection
     /// The tasks not yet seen to end, in polling order.
     private var open: [TaskView]
-    /// The ended tasks by ID; a failure if one was collected before its end was seen.
+    /// The ended tasks by ID; an error for a task that was collected before its result was read.
     private var ends: [String: Result<TaskView, ServerError>] = [:]
 
-    /// When all open tasks are next polled.
+    /// When the unfinished tasks are next polled.
     private var due = ContinuousClock.now
 
     /// The longest time that one long poll waits for a task to end, in seconds.
@@ -23,7 +23,7 @@ package struct TaskWaiter {
         for task in tasks { note(task, hasWaited: false) }
     }
 
-    /// Waits until a task has ended, and records the other tasks' ends meanwhile.
+    /// Waits until one task has ended, meanwhile recording the other awaited tasks that end.
     ///
     /// - Throws: `ServerError` if the node no longer has the task; the node's error after a long
     ///   outage.
@@ -34,7 +34,7 @@ package struct TaskWaiter {
         }
     }
 
-    /// Polls the open tasks, and long-polls the first.
+    /// Polls the unfinished tasks, with a long poll for the first one.
     private mutating func look() async throws {
         let tasks = open
         if due <= .now {

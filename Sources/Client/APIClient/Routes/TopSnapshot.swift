@@ -3,7 +3,7 @@ import NIOHTTP1
 
 /// Everything that `client top` shows, as one node reported it.
 package struct TopSnapshot: Encodable, Sendable {
-    /// The most running tasks that are fetched.
+    /// The maximum number of running tasks to fetch.
     static let taskCountMax = 200
 
     /// Whether work can start.

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import OperatingSystem
 
-/// This program as `SSH_ASKPASS`: it kills an ssh that prompts for a password nobody can enter.
+/// Acts as `SSH_ASKPASS`, and kills an ssh that prompts for a password that nobody can enter.
 ///
 /// A jump host's ssh inherits environment variables, but not `BatchMode`. Without an answer ssh
 /// sends an empty password three times, and hosts ban users who fail often.
@@ -54,7 +54,7 @@ package enum Askpass {
         }
         let question = words[1].prefix { !$0.isNewline }
         guard !keyQuestions.contains(where: question.hasPrefix) else { return 1 }
-        // With this hint, ssh only wants something shown, such as "Confirm user presence".
+        // `SSH_ASKPASS_PROMPT=none` marks a notice that needs no answer: "Confirm user presence".
         let isNotice = variables["SSH_ASKPASS_PROMPT"] == "none"
         // Write to the outer ssh's stderr: a `ProxyCommand` may discard its own.
         let errors = variables[processVariable].flatMap {

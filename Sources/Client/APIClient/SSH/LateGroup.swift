@@ -1,11 +1,13 @@
 import Glibc
 import OperatingSystem
 
-/// Adds a Unix group that the user joined after login to the bridge, as ssh logins can last hours.
+/// Gives the ssh bridge a Unix group that the user joined after logging in.
+///
+/// An ssh login can last for hours, and keeps the groups that it started with.
 enum LateGroup {
     private static let sg = "/usr/bin/sg"
 
-    /// Replaces this process with a bridge that has the socket's group, if the user is listed in it.
+    /// Re-executes the ssh bridge with the socket's Unix group, if the user belongs to that group.
     static func acquire(for socket: String) {
         var status = stat()
         guard getenv("MAGPIE_BRIDGE") == nil, access(socket, W_OK) != 0, stat(socket, &status) == 0,
@@ -15,7 +17,7 @@ enum LateGroup {
         else { return }
         setenv("MAGPIE_BRIDGE", Files.realPath("/proc/self/exe"), 1)
         setenv("MAGPIE_BRIDGE_GROUP", primary.name, 1)
-        // The second sg restores the primary group, which the user's tasks get.
+        // The second `sg` command restores the user's primary group, since their tasks run with it.
         let command =
             #"exec \#(sg) "$MAGPIE_BRIDGE_GROUP" -c 'exec "$MAGPIE_BRIDGE" \#(SSHBridge.argument)'"#
         _ = Invocation([sg, wanted.name, "-c", command]).replaceCaller()

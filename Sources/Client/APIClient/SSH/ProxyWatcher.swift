@@ -9,7 +9,7 @@ final class ProxyWatcher {
     private var shell: (child: Child, input: Descriptor)?
     private var watched: [Substring] = []
 
-    /// The watcher's script; it uses SIGALRM, after which ssh restores the terminal.
+    /// The script that kills ssh's children; it uses SIGALRM, so that an ssh restores the terminal.
     private static let script =
         #"while read -r line; do ids=$line; done; [ -z "$ids" ] || kill -ALRM $ids"#
     private static let processCountMax = 64

@@ -19,7 +19,9 @@ struct RefusedLogins {
     private var gateways: [SSHHost: Gateway?] = [:]
     private let findGateway: @Sendable (SSHHost) -> Gateway?
 
-    /// This backoff allows four logins in ten minutes; fail2ban bans at five by default.
+    /// The initial backoff after a refused login.
+    ///
+    /// The backoff allows four logins in ten minutes; fail2ban bans at five by default.
     static let firstPause: Duration = .seconds(25)
     static let pauseMax: Duration = .seconds(600)
     private static let pauseFactor = 4
@@ -30,7 +32,7 @@ struct RefusedLogins {
 
     /// The recent refusal that blocks a login, if any.
     ///
-    /// A login that can prompt is not blocked by the refusal of one that could not.
+    /// A refused non-interactive login does not block an interactive one.
     mutating func obstacle(to host: SSHHost, mayAsk: Bool, at now: ContinuousClock.Instant)
         -> SSHFailure?
     {
@@ -53,7 +55,7 @@ struct RefusedLogins {
             end: now + (pause ?? Self.firstPause))
     }
 
-    /// Notes that a host, and so its jump host, has let the user in.
+    /// Records a successful login to a host, and therefore to its jump host.
     mutating func noteLogin(to host: SSHHost) {
         guard !entries.isEmpty else { return }
         for place in [.host(host), gateway(of: host)] { entries[place] = nil }

@@ -17,9 +17,9 @@ struct SSHFailure: Error {
     private static let ownCode: Int32 = 255
     private static let usageCode: Int32 = 64
     private static let linesShownMax = 3
-    /// The most retries of a login that a busy sshd has dropped.
+    /// The maximum number of retries after a busy sshd drops a login.
     private static let busyRetriesMax = 5
-    /// The most retries when a proxy closed silently, which could also be a refused login.
+    /// The retry limit when a proxy closes silently; low, since that could also be a refused login.
     private static let doubtfulRetriesMax = 2
 
     var refusal: SSHRefusal? { code == Self.ownCode ? SSHRefusal(said: said) : nil }

@@ -40,7 +40,7 @@ package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// The name without the scheme.
+    /// The host's address, without `ssh://`.
     package var description: String {
         (user.map { "\($0)@" } ?? "") + (host.contains(":") ? "[\(host)]" : host)
             + (port.map { ":\($0)" } ?? "")

@@ -28,7 +28,7 @@ final class SSHProcess: Sendable {
     private static let exitTimeMax: Duration = .seconds(2)
     /// How long the exiting client waits for ssh to exit.
     private static let reapTimeMax: Duration = .milliseconds(100)
-    /// The most bytes that login scripts may print.
+    /// The maximum number of bytes that login scripts may print.
     private static let chatterSizeBytesMax = 1 << 20
     /// How much of the login scripts' output, and of ssh's messages, is kept for an error.
     private static let tailSizeBytesMax = 2 << 10
@@ -59,10 +59,10 @@ final class SSHProcess: Sendable {
         }
     }
 
-    /// Stops ssh with SIGALRM, after which it restores the terminal if it is at a prompt.
+    /// Stops ssh with SIGALRM, which makes it restore the terminal if it is prompting.
     func stop() {
         state.withLock {
-            // Signal its process group, if any: a jump host's ssh may still be connecting.
+            // Signal ssh's process group, if any: a jump host's ssh may still be connecting.
             if case .running(let id) = $0, kill(-id, SIGALRM) != 0 { kill(id, SIGALRM) }
             $0 = .ended
         }
@@ -80,7 +80,8 @@ final class SSHProcess: Sendable {
         Self.unreaped.withLock { $0.append(self) }
         defer { Self.unreaped.withLock { $0.removeAll { $0 === self } } }
         var (printed, said) = ([UInt8](), [UInt8]())
-        // Track ssh's proxy processes only with a terminal; otherwise `stop` signals them too.
+        // Track ssh's proxy processes only with a terminal; without one, `stop` signals ssh's whole
+        // process group.
         let (proxies, begin) = (prompts.usesTerminal ? ProxyWatcher(of: ssh) : nil, WakingClock.now)
         let isReady = awaitGreeting(link, errors, &printed, &said) { proxies?.look() }
         let mayHaveAsked = prompts.usesTerminal && WakingClock.now - begin > Self.quietTime
@@ -131,7 +132,7 @@ final class SSHProcess: Sendable {
         }
     }
 
-    /// Reads through the bridge's greeting and no further, skipping the output of login scripts.
+    /// Reads ssh's output up to the end of the bridge's greeting, skipping login scripts' output.
     private func awaitGreeting(
         _ link: Descriptor, _ errors: Descriptor, _ printed: inout [UInt8], _ said: inout [UInt8],
         whileIdle: () -> Void

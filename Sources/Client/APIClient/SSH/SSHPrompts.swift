@@ -1,7 +1,7 @@
 import Foundation
 package import OperatingSystem
 
-/// Where `ssh`, and the `ssh` that it starts for a jump host, may ask the user.
+/// Where `ssh` may prompt the user; this also applies to the `ssh` for a jump host.
 package enum SSHPrompts: Sendable {
     /// No prompts.
     case never

@@ -9,9 +9,9 @@ import OperatingSystem
 import Splice
 import Synchronization
 
-/// A socket of this process whose connections all reach a host's daemon through one ssh session.
+/// A local socket whose connections all reach a host's daemon through one ssh session.
 ///
-/// The socket stays when the session ends, and serves the next one.
+/// The socket outlives the ssh session, and is reused for the next one.
 final class SSHTunnel: Sendable {
     private struct State {
         /// An `O_PATH` descriptor through which the unlinked listening socket is reached.

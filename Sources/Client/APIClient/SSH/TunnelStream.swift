@@ -18,7 +18,7 @@ final class TunnelStream: ChannelDuplexHandler {
 
     /// The flow-control window: twice ssh's, since HTTP/2 refills it only when half is used.
     private static let windowSizeBytes = 4 << 20
-    /// The stream limit, above the number of connections that a daemon allows one user.
+    /// The maximum number of HTTP/2 streams; it exceeds a daemon's connection limit per user.
     private static let streamCountMax = 8_192
 
     private let onHeaders: (HPACKHeaders, TunnelStream) -> Void
@@ -54,7 +54,7 @@ final class TunnelStream: ChannelDuplexHandler {
         try channel.pipeline.syncOperations.addHandler(BreakHandler())
     }
 
-    /// Sends the headers that must precede this side's bytes.
+    /// Sends the HTTP/2 headers, which must precede any data on the stream.
     func send(_ headers: HPACKHeaders) {
         context?.writeAndFlush(wrapOutboundOut(.headers(.init(headers: headers))), promise: nil)
     }

@@ -13,7 +13,8 @@ package struct ArrayOutput {
     /// The ended chunks that have something to print.
     private var unprinted = RangeSet<Int>()
 
-    /// `array` is the full ID; chunks print in index order with `keepsOrder`, or else as they end.
+    /// Prepares to print the array with this full ID: in index order with `keepsOrder`, or else as
+    /// its chunks end.
     package init(
         of array: String, _ connection: Connection, keepsOrder: Bool, printer: MemberPrinter
     ) {

@@ -8,7 +8,7 @@ package struct ChunkFeed {
     /// The chunks that were handled.
     private var seen = RangeSet<Int>()
 
-    /// How many ranges of chunk numbers one request names, so that its URL stays short.
+    /// The maximum number of chunk ranges in one request, so that its URL stays short.
     static let rangesMax = 2_000
     /// How many frames are buffered; large batches save round trips.
     private static let framesMax = 2_048

@@ -17,7 +17,7 @@ package final class InputForwarder: @unchecked Sendable {
     package enum Receiver: Sendable {
         /// An open exec session.
         case execSession(String, inputAt: UInt64)
-        /// A task, to which the forwarder opens attach sessions itself.
+        /// The input goes to this task, through attach sessions that the forwarder opens itself.
         case task(String)
     }
 
@@ -26,12 +26,12 @@ package final class InputForwarder: @unchecked Sendable {
     private let terminal: Terminal?
     private let lock = NSLock()
     private let source = DispatchQueue(label: "magpie.input")
-    /// The open session, and the only node that knows it.
+    /// The ID of the open exec session, and the connection to the only node that knows that ID.
     private var execSession: (id: String, node: Connection)?
     private var tasks: [Task<Void, Never>] = []
     private var pending: PendingInput
 
-    /// The most bytes read at once, which is also the most that a node accepts per request.
+    /// The maximum size of one read, which is also the limit that a node accepts per request.
     private static let chunkSizeBytesMax = 64 << 10
     private static let pause: Duration = .milliseconds(100)
 
@@ -60,7 +60,7 @@ package final class InputForwarder: @unchecked Sendable {
         lock.withLock { self.tasks = tasks }
     }
 
-    /// Stops forwarding after the program exits; records a loss if `task`'s input closed early.
+    /// Stops forwarding after the program exits; notes lost input if `task`'s stdin closed early.
     package func end(of task: TaskView? = nil) {
         let tasks = lock.withLock {
             if task?.has(.inputClosed) == true { pending.lose(AttemptFact.inputClosed.rawValue) }
@@ -86,7 +86,8 @@ package final class InputForwarder: @unchecked Sendable {
                 let node = try await connection.pinned()
                 _ = try await node.readFrames("\(APIPaths.task(task))/attach", method: .POST) {
                     (frames: [ExecSessionFrame]) -> Never? in
-                    // An exit frame is no sign of life: it may say that the node is unreachable.
+                    // An exit frame doesn't show that the task is alive: it may report an
+                    // unreachable node.
                     if !frames.contains(where: { $0.exitCode != nil }) { heard() }
                     for frame in frames {
                         guard let id = frame.call else { continue }

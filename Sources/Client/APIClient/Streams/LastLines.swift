@@ -13,12 +13,12 @@ struct LastLines {
         var isOpen: Bool
     }
 
-    /// How many lines are kept, of all ranks together.
+    /// The maximum number of output lines kept, across all ranks.
     static let countMax = 1_000
 
     private var lines: [Line] = []
 
-    /// The lines that are not blank, each in the last state that a terminal would show.
+    /// The non-blank lines, as a terminal would show them after any overwriting.
     var texts: [String] {
         lines.map { String(decoding: $0.bytes.filter { $0 != UInt8(ascii: "\r") }, as: UTF8.self) }
             .filter { !$0.allSatisfy(\.isWhitespace) }

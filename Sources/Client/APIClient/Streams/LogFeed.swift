@@ -92,7 +92,7 @@ package struct LogFeed {
         if let next = frame.cursor { cursor = next }
     }
 
-    /// Reads one response; returns `nil` if it ends before the output does.
+    /// Reads one HTTP response of log frames; `nil` if it ends before the task's output does.
     private mutating func request(follows: Bool, _ take: (LogFrame) throws -> Void) async throws
         -> Ending?
     {
@@ -100,7 +100,7 @@ package struct LogFeed {
         let body = try await connection.stream(path, accept: APIPaths.frames)
         // The node was reachable until this response ended.
         defer { absence.noteSign() }
-        // Hold frames until their cursor arrives, so that a reconnect shows none twice.
+        // Buffer frames until one carries a cursor, so that none is shown twice after a reconnect.
         var held: [LogFrame] = []
         return try await connection.readFrames(in: body) { (frames: [LogFrame]) in
             lastOutput = WakingClock.now

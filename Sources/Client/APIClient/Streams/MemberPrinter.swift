@@ -24,13 +24,13 @@ package struct MemberPrinter {
         let descriptor: Int32
         let isTerminal: Bool
         var printedBytes = 0
-        /// The bytes received on the current connection.
+        /// How many bytes of this stream were received on the current connection.
         var receivedBytes = 0
         var isLineOpen = false
     }
 
     private var streams = [1, 2].map { Stream(descriptor: $0, isTerminal: isatty($0) != 0) }
-    /// The last member of the current chunk that was printed in full.
+    /// The last array member in the current chunk whose output was printed in full.
     private var lastEnded: UInt32?
     private var prefix: [UInt8]?
     private var pending: [UInt8] = []

@@ -14,7 +14,7 @@ struct PendingInput {
     private let isTyped: Bool
     /// When the task was last seen queued or awaiting input; `nil` if not tracked.
     private var lastSign: ContinuousClock.Instant?
-    /// Whether a session was ever open, and whether its node has since been unreachable.
+    /// Whether an attach session was ever open; `isCutOff` says if its node was unreachable since.
     private var wasConnected = false
     private var isCutOff = false
 
@@ -32,7 +32,7 @@ struct PendingInput {
     /// Whether the input has ended, and all of it is acknowledged.
     var isWhole: Bool { isAtEnd && bytes.isEmpty }
 
-    /// Appends a chunk; an empty one means end of file.
+    /// Appends bytes of input; an empty `chunk` means end of file.
     mutating func read(_ chunk: [UInt8]) {
         bytes += chunk
         isAtEnd = chunk.isEmpty

@@ -1,6 +1,6 @@
 /// Finds the word that a mistyped one was meant to be.
 enum NearMiss {
-    /// Longer words are not compared.
+    /// The length of the longest word that is checked for typos.
     private static let lengthMax = 64
 
     /// The candidate within two edits of `word`, or else the shortest that starts with `word`.

@@ -8,7 +8,7 @@ import Foundation
 struct UnknownOption {
     /// The option as it was typed, without its value.
     private let flag: String
-    /// The option's value or the next word, which may be the program.
+    /// The option's value, or else the next argument, which may instead be the program to run.
     private let value: String?
     /// The command's long options, without dashes.
     private let known: [String]
@@ -82,7 +82,7 @@ struct UnknownOption {
         {
             return "use \(replacement(by: own))"
         }
-        // The remedies apply only to commands that submit a task, which have `--cpus`.
+        // `remedies` apply only to commands that submit a task; only those have `--cpus`.
         if known.contains("cpus"),
             let remedy = Self.remedies.first(where: { $0.value.contains(flag) })
         {

@@ -19,7 +19,7 @@ enum CSV {
         {
             scalars.insert("'", at: 0)
         }
-        // Spreadsheets in many locales split at semicolons.
+        // Quote cells with semicolons too: spreadsheets in many locales split at them.
         if scalars.contains(where: "\",;".unicodeScalars.contains) {
             scalars = ["\""] + scalars.flatMap { $0 == "\"" ? [$0, $0] : [$0] } + ["\""]
         }

@@ -32,7 +32,7 @@ struct DataListCommand: AsyncParsableCommand {
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
 
-    /// The most node names shown in a row, except with `-o wide`.
+    /// The maximum number of node names in a row, except with `-o wide`.
     private static let nodesMax = 4
 
     func run() async throws {

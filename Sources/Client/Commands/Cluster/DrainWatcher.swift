@@ -5,7 +5,7 @@ import ControlAPI
 /// Follows a drain until it is complete, and reports each change on standard error.
 struct DrainWatcher {
     private static let pollInterval: Duration = .milliseconds(250)
-    /// The most task IDs listed in one message.
+    /// The maximum number of task IDs listed in one message.
     private static let idsMax = 5
 
     let connection: Connection

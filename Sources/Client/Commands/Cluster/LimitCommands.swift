@@ -44,7 +44,7 @@ struct LimitsListCommand: AsyncParsableCommand {
     }
 }
 
-/// The arguments that select a submitter's limits, or the default.
+/// The arguments that select one submitter's limits or the default limits.
 struct LimitOwner: ParsableArguments {
     @Argument(help: "Unix user or API token name, as 'client list -o wide' shows it.")
     var submitter: String?

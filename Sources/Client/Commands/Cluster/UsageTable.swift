@@ -71,7 +71,7 @@ struct UsageTable {
         return ([header] + records).map { CSV.record($0) }.joined()
     }
 
-    /// Why the figures are not exact, or cover less than was asked for.
+    /// Notes on why the usage figures are inexact, or cover a shorter period than requested.
     var caveats: [String] {
         func attempts(_ count: (SubmitterUsage) -> Int, _ one: String, _ many: String) -> String? {
             let sum = report.submitters.map(count).reduce(0, &+)

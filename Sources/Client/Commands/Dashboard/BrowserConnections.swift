@@ -6,7 +6,7 @@ import Synchronization
 /// At the limit, the oldest connection without a session is closed. So another local user cannot
 /// lock the browser out by holding connections.
 final class BrowserConnections: Sendable {
-    /// The most open connections: half of what a node allows one address (a browser needs six).
+    /// The connection limit: half of a node's limit per address; a browser needs only six.
     static let countMax = 128
 
     private struct Entry {

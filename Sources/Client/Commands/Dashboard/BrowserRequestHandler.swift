@@ -3,7 +3,7 @@ import NIOHTTP1
 
 /// A request that has arrived completely.
 struct BrowserRequest: Sendable {
-    /// The largest body; the page sends a few fields at most.
+    /// The maximum size of a request body; the dashboard sends only a few fields.
     static let bodySizeBytesMax = 64 << 10
 
     let head: HTTPRequestHead

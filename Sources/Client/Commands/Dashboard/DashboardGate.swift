@@ -22,7 +22,7 @@ struct DashboardGate: Sendable {
     private static let loopbackHosts = ["127.0.0.1", "localhost", "[::1]"]
 
     private var sessions = DashboardSessions()
-    /// Instructions for getting a new one-time link, which start a sentence in error messages.
+    /// The part of an error message that tells the user how to get a new one-time link.
     private let renewal: String
 
     init(renewal: String) {

@@ -56,7 +56,7 @@ final class DashboardProxy: Sendable {
         "http://\(Self.host):\(port)" + gate.withLock { $0.makeLink(for: user, at: .now) }
     }
 
-    /// Serves until `stop` is called or the task is canceled.
+    /// Serves until `stop` is called or the calling Swift task is canceled.
     func run() async {
         await withDiscardingTaskGroup { group in
             for await browser in browsers { group.addTask { await self.serve(browser) } }

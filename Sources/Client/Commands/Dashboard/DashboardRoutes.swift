@@ -5,7 +5,7 @@ import NIOHTTP1
 ///
 /// A stolen session therefore cannot submit a command, exec into a task or create a token.
 enum DashboardRoutes {
-    /// Paths below `/v1`, in which `*` stands for one segment.
+    /// The readable API paths below `/v1`, in which `*` matches one segment.
     private static let reads = [
         "access", "health", "overview", "history", "timeline", "shares", "usage", "events",
         "data", "nodes", "nodes/*/drain", "trees/*/entries", "trees/*/file",
@@ -17,7 +17,7 @@ enum DashboardRoutes {
         "tasks/*/cancel", "tasks/*/retry", "nodes/*/drain", "nodes/*/resume",
         "schedules/*/pause", "schedules/*/resume",
     ]
-    /// The types of the page's own files.
+    /// The file name suffixes of the dashboard's static files.
     private static let fileSuffixes = [
         ".html", ".js", ".mjs", ".css", ".svg", ".png", ".ico", ".woff2", ".json", ".txt",
     ]

@@ -47,9 +47,9 @@ struct DashboardSessions: Sendable {
         return link.secret.text
     }
 
-    /// Exchanges a link for a session; returns `nil` and changes nothing if the link is not valid.
+    /// Exchanges a one-time link for a session; returns `nil` and changes nothing if it is invalid.
     ///
-    /// `peer` looks up the local user who presents it.
+    /// `peer` looks up the local user who presents the link.
     mutating func redeem(
         _ secret: some StringProtocol, at now: ContinuousClock.Instant, peer: () -> uid_t?
     ) -> Session? {

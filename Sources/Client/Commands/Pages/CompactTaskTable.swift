@@ -13,7 +13,7 @@ enum CompactTaskTable {
     /// The width reserved for the command column; task names shrink to `nameWidthMin` to free it.
     private static let commandWidthWanted = 16
     private static let nameWidthMin = 9
-    /// The most characters of a command that are kept, since no terminal is wider.
+    /// The length at which a command is truncated, since no terminal is wider.
     private static let commandLengthMax = 512
 
     /// Shortens an ID to its last group, 48 random bits, since its start is a timestamp.
@@ -24,7 +24,7 @@ enum CompactTaskTable {
         return MemberID(array: shortID(member.array), index: member.index).description
     }
 
-    /// A task's cells, still with its full ID.
+    /// A task's table row; its ID is not yet shortened.
     static func row(of task: TaskView, now: WallTime) -> [String] {
         var state = ListCommand.shownState(of: task)
         if state == RunState.failed.name, let code = task.exitCode { state += " (\(code))" }

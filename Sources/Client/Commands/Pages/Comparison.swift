@@ -19,7 +19,7 @@ struct Comparison {
     }
 
     private struct Column {
-        /// The heading in CSV; a table shows `title`.
+        /// The column's heading in CSV; in a table, `title` overrides it.
         var key: String
         var title: String?
         /// The cell's exact text; empty if the row has none.
@@ -34,7 +34,7 @@ struct Comparison {
     private let files: [String]
     private var columns: [Column] = []
 
-    /// The most rows listed per cause, and causes per file, in a notice about unreadable files.
+    /// A notice about unreadable files lists up to this many causes per file, and rows per cause.
     private static let namedMax = 5
     /// The minimum width of the LAST LINE column.
     private static let lineColumnsMin = 20

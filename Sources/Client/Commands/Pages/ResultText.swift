@@ -14,7 +14,10 @@ enum ResultText {
         "October", "November", "December",
     ]
 
-    /// A local date like `30 March`, with the year beyond 180 days; the full time within two days.
+    /// Formats a local date like `30 March`.
+    ///
+    /// It adds the year if the date is over 180 days away, and gives the full time if it is within
+    /// two days.
     static func day(_ time: WallTime, now: WallTime) -> String {
         let text = ClockZone.local.text(time)
         let date = text.prefix(10).split(separator: "-").compactMap { Int($0) }

@@ -1,7 +1,7 @@
 import Console
 import ControlAPI
 
-/// A `Table` of any length in constant memory; it prints once all rows have set the widths.
+/// A `Table` of any length in constant memory; it prints only once all column widths are known.
 struct SpooledTable {
     private let spool = Spool()
     private var widths: [Int]

@@ -6,7 +6,7 @@ extension StatusPage {
     /// How many dependencies get a line, unless the page is wide.
     private static let dependenciesShownMax = 20
 
-    /// The lines about an array, or about the array of a member.
+    /// The status lines about an array, or about the array that this task is a member of.
     var arrayFields: [Field] {
         if let member = task.member {
             return [
@@ -44,7 +44,7 @@ extension StatusPage {
         return (lines + rest).map { ("After", $0) }
     }
 
-    /// The grid values of the first failed members.
+    /// The grid values of the first few failed array members.
     private var failedValues: String? {
         guard task.spec?.grid != nil, let grid = try? task.spec?.checkedGrid(),
             let failed = try? IndexRanges(task.array?.failedIndices ?? "").indices

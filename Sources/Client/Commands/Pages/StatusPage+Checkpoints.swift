@@ -3,7 +3,7 @@ import ControlAPI
 import Workspace
 
 extension StatusPage {
-    /// Status lines on kept and set-aside checkpoints, warnings, and where attempts resumed.
+    /// The status lines about a task's checkpoints, their warnings, and where attempts resumed.
     var checkpointFields: [Field] {
         guard let folder = task.spec?.checkpoint ?? task.checkpoint?.folder else { return [] }
         let folders = (task.keptCheckpoints.first?.folders ?? [folder]).map(Shell.quoted)

@@ -314,7 +314,7 @@ struct StatusPage {
         return "\(size), \(results.text)" + (until.map { "; kept until \($0)" } ?? "")
     }
 
-    /// Says that a checkpoint or chunk results were removed, if the outputs line doesn't.
+    /// Says that a checkpoint or chunk results were removed, unless the "outputs" line does.
     private var removalText: String? {
         guard task.outputs?.lost != true, task.ranks == nil, let results = task.results,
             results.kept?.isThere != false,

@@ -7,14 +7,17 @@ import Workspace
 ///
 /// Most such failures have another cause, so only the user decides to roll back.
 struct SuspectCheckpoint {
-    /// The attempt that failed.
+    /// The attempt that resumed from the suspect checkpoint and failed.
     let attempt: Int
     /// The checkpoint to roll back to, and its task; for a retry, that may be the original task.
     var earlier: (name: String, task: String)?
 
-    /// How many of the submitter's newest same-named tasks are searched for a retry's original.
+    /// How many of the submitter's newest tasks with the same name are searched for the task that a
+    /// retry repeats.
     private static let searchedCountMax = 1_000
-    /// The most candidates fetched to find a checkpoint's task, as tasks can share a fencing token.
+    /// The maximum number of tasks fetched to find which one took a checkpoint.
+    ///
+    /// Several tasks can have the same fencing token.
     private static let candidatesMax = 16
 
     /// `nil` unless the task's newest checkpoint is suspect.
@@ -43,7 +46,7 @@ struct SuspectCheckpoint {
             guard let original = try? await connection.task(id),
                 original.keptCheckpoints.contains(where: { $0.name == start.name })
             else { continue }
-            // Pick the newest checkpoint before `start`, which need not be one of these two.
+            // Pick the newest checkpoint before `start`; `start` may be older than both candidates.
             let before = [original.checkpoint, original.previousCheckpoint].compactMap { $0 }.first
             {
                 $0.name != start.name && $0.time <= start.time

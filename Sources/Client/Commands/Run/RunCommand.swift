@@ -113,7 +113,7 @@ struct RunCommand: SubmittingCommand {
         try await request.run(on: common.connection)
     }
 
-    /// Rejects a plain name after `--node`, where the user probably meant a constraint.
+    /// Rejects a bare node name in `--node`, since the user probably meant `--constraint`.
     private func refuseNodeName() throws {
         guard let name = common.node?.nonEmpty, !name.contains(where: ":/".contains),
             UInt32(name) == nil,

@@ -7,7 +7,7 @@ import Submission
 // names and help of its row in `TaskOption.all`, and `SpecView.set` converts its value by that row.
 
 extension Option<String?> {
-    /// Declares a task option that takes one value; `.unconditional` lets that be negative.
+    /// Declares a task option with one value; `.unconditional` parsing allows a negative number.
     init(for field: PartialKeyPath<SpecView>, parsing: SingleValueParsingStrategy = .next) {
         let option = TaskOption.of(field)
         self.init(name: option.names, parsing: parsing, help: option.argumentHelp)
@@ -51,7 +51,7 @@ extension SpecView {
         if !values.isEmpty { try parse(values, as: .of(field)) }
     }
 
-    /// Sets an option whose switch is on.
+    /// Sets a Boolean task option if its flag was given.
     mutating func set(_ field: PartialKeyPath<SpecView>, from isOn: Bool) throws {
         if isOn { try parse([], as: .of(field)) }
     }

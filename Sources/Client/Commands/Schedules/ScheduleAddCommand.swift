@@ -83,14 +83,14 @@ struct ScheduleAddCommand: SubmittingCommand {
         do {
             try await reporting { try await add() }
         } catch var failure as ClientFailure where failure.code == 125 {
-            // Errors from shared code carry the name and exit code of `client run`.
+            // Relabel errors from shared code, which have the name and exit code of `client run`.
             (failure.command, failure.code) = ("schedule add", 1)
             if failure.consequence != nil { failure.consequence = "no schedule was added" }
             throw failure
         }
     }
 
-    /// Checks the options without a node.
+    /// Validates the options locally, and builds the requests for the schedule and its task.
     func request(zone: String) throws -> (AddScheduleRequest, RunRequest) {
         try refuseUnknownOption()
         try refuseOptionsOfSingleRuns()
@@ -117,7 +117,7 @@ struct ScheduleAddCommand: SubmittingCommand {
         let zone = tz ?? localZone ?? "UTC"
         var (request, run) = try request(zone: zone)
         let connection = try common.connection
-        // Check the expression before a long upload or pull.
+        // Check the cron expression before a long upload or pull.
         try await connection.check(cron: request.cron, zone: zone)
         let (id, submission) = try await run.prepare(on: connection)
         (request.id, request.spec) = (id, try submission.uploadedSpec())

@@ -48,7 +48,7 @@ struct ScheduleListCommand: AsyncParsableCommand {
     }
 }
 
-/// `client schedule status`: one schedule.
+/// `client schedule status`: shows one schedule.
 struct ScheduleStatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show the details of a schedule.",

@@ -30,7 +30,7 @@ struct CompareCommand: AsyncParsableCommand {
               client compare --label batch=42
             """)
 
-    /// The most rows of one comparison, which is held in memory.
+    /// The maximum number of rows in a comparison, since all are held in memory.
     private static let rowCountMax = 200_000
 
     @OptionGroup var common: CommonOptions

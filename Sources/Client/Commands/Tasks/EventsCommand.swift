@@ -86,7 +86,7 @@ struct EventsCommand: AsyncParsableCommand {
 
 /// Detects repeated events, such as an array's end announced twice.
 struct RepeatFilter {
-    /// How many tasks are remembered; repeats follow each other closely.
+    /// How many tasks are remembered to drop duplicate events, which arrive close together.
     static let countMax = 4_096
 
     private var latest: [String: Int] = [:]

@@ -25,7 +25,7 @@ struct StatsCommand: AsyncParsableCommand {
     var ids: [String] = []
 
     private static let interval: Duration = .seconds(1)
-    /// The most running attempts that a node lists in one answer.
+    /// The maximum number of running attempts that a node lists in one response.
     private static let chunkCountMax = 10_000
 
     /// A task's previous sample, for computing its CPU percentage.
@@ -51,7 +51,7 @@ struct StatsCommand: AsyncParsableCommand {
         while true {
             let (stats, hasArrays) = try await measure(named, connection)
             try show(stats, &marks)
-            // Don't stop while there are arrays: they may be between chunks.
+            // Keep following while an array is unfinished: it may be between two chunks.
             guard follow, !stats.isEmpty || hasArrays else { return }
             try await Task.sleep(for: StatsCommand.interval)
         }
@@ -89,7 +89,7 @@ struct StatsCommand: AsyncParsableCommand {
             do {
                 stats.append(try await connection.stats(of: id, rank: rank))
             } catch let error as ServerError where ids.count != 1 || wanted.count > 1 || follow {
-                // A task from the listing may have ended since.
+                // A task may have ended since it was listed.
                 if !ids.isEmpty, !follow { Output.notice(error.message) }
             }
         }
@@ -103,7 +103,7 @@ struct StatsCommand: AsyncParsableCommand {
         return ranks.filter { $0.ended == nil || $0.rank == 0 }.map { (task.id, $0.rank) }
     }
 
-    /// The first member of each running chunk; the members of a chunk share one container.
+    /// The first array member of each running chunk; a chunk's members share one container.
     private func runningChunks(
         of arrays: Set<String>, _ connection: Connection
     ) async throws -> [String] {

@@ -5,7 +5,7 @@ import ControlAPI
 import Submission
 import Workspace
 
-/// `client status`: one task.
+/// `client status`: shows one task.
 struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status", abstract: "Show the details of a task.",
@@ -21,7 +21,7 @@ struct StatusCommand: AsyncParsableCommand {
             that resumes from each, and what earlier attempts wrote outside the checkpoint.
             """)
 
-    /// The timeout for a running task's usage; the page is then shown without it.
+    /// The timeout for fetching a running task's usage, after which the status is shown without it.
     private static let statsWait: Duration = .seconds(3)
     /// The time limit for comparing earlier attempts' files with the outputs.
     private static let comparisonWait: Duration = .seconds(5)

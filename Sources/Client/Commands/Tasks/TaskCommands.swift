@@ -78,7 +78,7 @@ struct LogsCommand: AsyncParsableCommand {
         }
     }
 
-    /// Tells the user how to read running members' output, which the array's log still lacks.
+    /// Tells the user how to read running array members' output, which the array's log lacks.
     private func noteRunningMembers(of array: TaskView, _ connection: Connection) async {
         guard !array.isTerminal, let counts = array.array?.counts, counts[.running] > 0 else {
             return
@@ -199,7 +199,7 @@ struct WaitCommand: AsyncParsableCommand {
 
     func run() async throws {
         let connection = try common.connection
-        // A task cannot wait for its own end.
+        // Exclude the task that runs this command, which would wait for itself forever.
         let own = targets.selector.isGiven ? Variables.own.listedTask : nil
         let ids = try await targets.tasks(in: [], connection).filter { $0 != own }
         var tasks: [TaskView] = []

@@ -67,7 +67,7 @@ struct TaskSelector: ParsableArguments {
         return found.filter { !continued.contains($0.id) }
     }
 
-    /// The error for a selection that matches no task in some states.
+    /// The error for a selection that matches no task in any of `states`.
     func absence(in states: [RunState]) -> ClientFailure {
         let called = (name.map { "--name \($0)" } + label.map { "--label \($0)" } + owner.words)
             .joined(separator: " ")

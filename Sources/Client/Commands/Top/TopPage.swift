@@ -6,7 +6,7 @@ import Model
 
 /// Lays out a snapshot for the window, and keeps the selected table and scroll position.
 struct TopPage {
-    /// The most lines about health in a window; `client health` shows all.
+    /// The maximum number of health lines in `client top`; `client health` shows all.
     private static let healthLineCountMax = 6
     private static let keys = "q quit  n nodes  u users  t tasks  o overview"
 

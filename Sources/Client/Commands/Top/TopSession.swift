@@ -17,7 +17,7 @@ struct TopSession {
 
     /// How late a snapshot may be before the one on the screen counts as stale.
     private static let delayMax: Duration = .seconds(3)
-    /// The most events that wait while the terminal accepts no output.
+    /// The maximum number of events buffered while the terminal accepts no output.
     private static let eventCountMax = 64
 
     private let node: Connection

@@ -14,7 +14,7 @@ struct TopTable {
         case tasks = "t"
     }
 
-    /// Longer names of nodes and users are cut.
+    /// The width at which node and user names are truncated.
     private static let nameWidthMax = 24
     /// The widths to try for the usage bars; if none fits, the bars are omitted.
     private static let barWidths = [20, 14, 10, 7, 5]
@@ -114,7 +114,7 @@ struct TopTable {
         String(format: count == count.rounded() ? "%.0f" : "%.1f", count)
     }
 
-    /// Draws the used, reserved and total amounts: solid, shaded and dotted.
+    /// Draws a usage bar: solid for the used amount, shaded for the reserved, dotted for the total.
     private static func bar(_ amounts: [Double?], _ width: Int) -> String {
         guard width > 0 else { return "" }
         let total = amounts[2] ?? 0

@@ -7,7 +7,7 @@ package struct ExportList {
     /// The listed variables; a name without a value keeps its current one.
     package let items: [(name: String, value: String?)]
 
-    /// Reads the option's value.
+    /// Parses the value of `--export`.
     package init(_ text: String) {
         let words = Self.words(in: text)
         takesAll = words.contains { $0.uppercased() == "ALL" }

@@ -51,7 +51,7 @@ package enum JobOptions {
         ([.srun], .refused("start one step for each program"), "multi-prog"),
     ]
 
-    /// The options that variables can set; `time=TIMELIMIT` means `SBATCH_TIMELIMIT` sets `--time`.
+    /// Maps options to variables; `time=TIMELIMIT` means that `SBATCH_TIMELIMIT` sets `--time`.
     private static let variables = """
         account array=ARRAY_INX constraint cpus-per-gpu error exclusive export gpus gpus-per-node
         gpus-per-task gres input job-name mem=MEM_PER_NODE mem-per-cpu mem-per-gpu no-requeue open-mode
@@ -64,7 +64,7 @@ package enum JobOptions {
         label=SLURM_LABELIO overlap=SLURM_OVERLAP unbuffered=SLURM_UNBUFFEREDIO wait=SLURM_WAIT
         """
 
-    /// The options of one tool.
+    /// The options that one Slurm command accepts.
     package static func of(_ tool: SlurmTool) -> [SlurmOption] {
         rows.filter { $0.tools.contains(tool) }.flatMap { SlurmOption.list($0.words, $0.support) }
     }

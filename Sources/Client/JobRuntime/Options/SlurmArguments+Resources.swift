@@ -47,7 +47,7 @@ extension SlurmArguments {
         return count
     }
 
-    /// Reads `MIN[-MAX]`.
+    /// Parses the value of `--nodes`: `MIN[-MAX]`.
     package static func nodeRange(_ text: String) throws -> ClosedRange<Int> {
         let ends = text.fields(separatedBy: "-").map { Int($0) ?? 0 }
         guard ends.count <= 2, let least = ends.first, let most = ends.last,
@@ -60,10 +60,10 @@ extension SlurmArguments {
         return least...most
     }
 
-    /// The upper bound of all counts in options.
+    /// The maximum value of any option that is a count.
     private static let countMax = 1 << 14
 
-    /// Reads `NAME[:TYPE][:COUNT]`.
+    /// Parses a generic resource of `--gres`: `NAME[:TYPE][:COUNT]`.
     private static func generic(_ text: String) throws -> (name: String, type: String?, count: Int)
     {
         var parts = text.fields(separatedBy: ":")

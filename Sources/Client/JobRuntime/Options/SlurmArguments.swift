@@ -8,15 +8,15 @@ package struct SlurmOption: Sendable {
     /// What Magpie does about an option.
     package enum Support: Equatable, Sendable {
         case honoured
-        /// Honoured for jobs; a step inherits it, and ignores the option with a warning.
+        /// The option applies only to jobs; a step warns, and uses its job's value.
         case honouredForJobs
         /// The option does not change the result, so it is ignored with a warning.
         case harmless
-        /// Ignoring the option would change the result; the text gives a reason or alternative.
+        /// The option is refused with this text, since ignoring it would change the result.
         case refused(String)
     }
 
-    /// The long name, without dashes.
+    /// The option's long name, without dashes.
     package let name: String
     let letter: Character?
     let value: Value

@@ -4,12 +4,12 @@ package import Model
 
 /// Times, sizes and lists of hosts as Slurm reads and writes them.
 package enum SlurmText {
-    /// The most names that a list of hosts may stand for.
+    /// The maximum number of names that a host list may expand to.
     static let hostsMax = 65_536
     /// The largest memory size, in MiB.
     private static let mebibytesMax = 1 << 32
 
-    /// A time limit in whole minutes, rounded up; `nil` for no limit.
+    /// Parses a time limit into minutes, rounded up; `nil` for no limit.
     package static func minutes(_ text: String) throws -> Int? {
         guard !["unlimited", "infinite", "-1"].contains(text.lowercased()) else { return nil }
         guard text.allSatisfy({ "0123456789:-".contains($0) }),
@@ -22,7 +22,7 @@ package enum SlurmText {
         return seconds == 0 ? nil : Int((seconds / 60).rounded(.up))
     }
 
-    /// A size in MiB, which is also the unit of a bare number.
+    /// Parses a size into MiB; a number without a unit means MiB.
     package static func mebibytes(_ text: String, of option: String) throws -> Int {
         let digits = text.prefix(while: \.isNumber)
         let unit = text.dropFirst(digits.count).uppercased()
@@ -59,7 +59,7 @@ package enum SlurmText {
         time.map { String(ClockZone.local.text($0).prefix(19)) } ?? absent
     }
 
-    /// The items of a list with commas; a comma in brackets separates nothing.
+    /// Splits a list at its commas, except those in brackets.
     package static func items(of text: String) -> [String] {
         var items = [""]
         var isInside = false
@@ -74,7 +74,7 @@ package enum SlurmText {
         return items.filter { !$0.isEmpty }
     }
 
-    /// The names in a list such as `gpu[01-03,07],login`.
+    /// Expands a host list such as `gpu[01-03,07],login` into names.
     package static func hosts(_ list: String) throws -> [String] {
         let invalid = ClientFailure("Invalid hostlist: \(list); it may name \(hostsMax) hosts")
         var names: [String] = []

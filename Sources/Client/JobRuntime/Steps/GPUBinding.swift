@@ -8,7 +8,7 @@ package enum GPUBinding: Equatable {
     case single(tasks: Int)
     case map([Int])
 
-    /// Parses the value; warns and returns `nil` for an unsupported kind, such as `closest`.
+    /// Parses `--gpu-bind`; warns and returns `nil` for an unsupported kind, such as `closest`.
     package init?(_ text: String, warningAs tool: SlurmTool) {
         let parts = String(text.trimmingPrefix("verbose,")).fields(separatedBy: ":")
         let words = parts.count == 2 ? parts[1].fields(separatedBy: ",") : []

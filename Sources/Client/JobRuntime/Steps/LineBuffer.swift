@@ -5,7 +5,7 @@ struct LineBuffer: Sendable {
     private var held: [UInt8] = []
     private var isInLine = false
 
-    /// The most bytes of a line that are buffered; a longer line is passed on in parts.
+    /// The maximum number of bytes buffered for a line; a longer line is passed on in parts.
     static let lineSizeBytesMax = 1 << 20
     static let newline = UInt8(ascii: "\n")
 

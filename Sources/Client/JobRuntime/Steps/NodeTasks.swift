@@ -5,9 +5,9 @@ package struct NodeTasks: Equatable, Sendable {
     /// The source of the tasks' standard input, unless each has a file.
     enum Source: Int, Sendable {
         case nothing
-        /// The single reading task inherits the standard input of `srun`.
+        /// Only one task reads input, and it inherits the standard input of `srun`.
         case inherited
-        /// The single reading task inherits both input and output of `srun`.
+        /// Only one task reads input, and it inherits both the input and the output of `srun`.
         case terminal
         /// Each reading task gets a copy of the input that `srun` sends.
         case sent
@@ -23,7 +23,7 @@ package struct NodeTasks: Equatable, Sendable {
     var source = Source.nothing
     /// The only task that reads from `source`; `nil` for all.
     var reader: Int?
-    /// The files opened on the node; a stream without a file goes through `srun`.
+    /// The files for the tasks' standard streams; a stream without one is relayed through `srun`.
     var output, error, input: OutputPattern?
     /// The width of the rank number that prefixes each output line; 0 for no prefix.
     var labelWidth = 0

@@ -17,7 +17,7 @@ struct PMIServer {
     /// A task that has ended, if any; no barrier can complete after that.
     private var ended: Int?
 
-    /// `shares` has the number of tasks on each node, largest first.
+    /// Creates a server for a step; `shares` is the number of tasks on each node, largest first.
     init(name: String, shares: [Int]) {
         (self.name, size) = (name, shares.reduce(0, +))
         let blocks = Set(shares).sorted(by: >).map { share in

@@ -21,9 +21,10 @@ package struct ShellState: Equatable, Sendable {
         umask(mask)
     }
 
-    /// Enters the caller's working folder, and returns the process to start.
+    /// Changes to the folder in which `srun` was called, and returns the process to start.
     ///
-    /// Variables that the script left unchanged get this node's values, such as its devices.
+    /// Variables that the job script left unchanged, such as those for devices, get this node's
+    /// values.
     func enter(on site: JobSite) throws -> JobProcess {
         guard chdir(folder) == 0 else {
             throw ClientFailure(

@@ -52,7 +52,7 @@ package struct Step {
         let isStandalone = command.contains { $0.contains("--standalone".utf8) }
         layout.leaveRendezvous(in: &variables, isStandalone: isStandalone, site)
         let streams = try StepStreams(options, variables)
-        // Change folder only after opening the streams, whose paths are relative to the old one.
+        // Change folder only after opening the stream files, whose paths may be relative.
         if let folder = options.folder, chdir(folder) != 0 {
             throw ClientFailure(errno: errno, to: "enter \(folder)")
         }

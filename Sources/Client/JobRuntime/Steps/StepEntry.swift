@@ -5,7 +5,8 @@ import Model
 
 /// Runs and signals steps inside a job's container, on behalf of an `srun` called outside the job.
 enum StepEntry {
-    /// Signals an `srun` started from outside the job; `words` are its entry name and the signal.
+    /// Signals an `srun` started from outside the job; `words` are its registered name and the
+    /// signal.
     static func signal(_ words: [String]) throws {
         guard words.count == 2, let number = Int32(words[1]),
             let id = pid_t(

@@ -16,10 +16,10 @@ struct StepLeftovers {
 
     /// How long the leftover processes may be idle before they are killed.
     static let window: Duration = .milliseconds(200)
-    /// The most CPU ticks that count as idle: a tenth of `window`.
+    /// Up to this many CPU ticks in one `window`, a tenth of it, the processes count as idle.
     private static let idleTicksMax = 2
 
-    /// Starts the wait, after the last task has ended.
+    /// Starts waiting for a step's leftover processes, once its last task has ended.
     init(_ processes: [pid_t: ProcessTree.Status], at now: ContinuousClock.Instant) {
         (last, deadline, end) = (processes, now + Self.window, now + JobProgram.killWait)
     }

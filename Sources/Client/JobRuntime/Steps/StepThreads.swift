@@ -13,7 +13,7 @@ package struct StepThreads {
             .compactMap { String($0).keyAndValue?.key }.filter(isCount).distinct
     }
 
-    /// Replaces the thread counts that still have the `job`'s initial values.
+    /// Sets a step's thread-count variables, except those changed since the job started.
     func apply(to variables: inout Variables, job: Variables) {
         let chosen = (variables[.exported] ?? "").fields(separatedBy: ",")
         for name in job.values.keys where Self.isCount(name) && !chosen.contains(name) {

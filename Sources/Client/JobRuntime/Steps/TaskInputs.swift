@@ -8,7 +8,7 @@ import OperatingSystem
 struct TaskInputs {
     private var readers: [(pipe: Descriptor, offset: Int)] = []
     private var spool: Descriptor?
-    /// The part of the input that the file holds.
+    /// The byte range of the input that is in the spool file.
     private var held = 0..<0
     private var hasEnded = false
     private var reportedCount = 0

@@ -46,7 +46,7 @@ struct TaskOutputs: Sendable {
                 continue
             }
             let message = control.receive() ?? .done
-            // Forward pending output first: one read, or after `done` until the pipes are empty.
+            // Forward pending output before the message: all of it before `done`, else one read.
             while case let ready = Descriptor.ready(reading: sources.map(\.reader), until: .now),
                 !ready.isEmpty
             {

@@ -14,15 +14,15 @@ package enum JobProgram {
         case step, remoteStep = "remote-step"
         /// Connects a process on another node to the supervisor.
         case relay
-        /// Signals another node's processes that belong to no step.
+        /// Runs on another node of the job, and signals its processes that belong to no step.
         case signal
         /// Runs the command that `slurm-rsh` sends from another node.
         case shell
         /// Runs `srun` inside the job, on behalf of a shell outside it.
         case enter
-        /// Forwards a signal to an `srun` from outside the job.
+        /// Forwards a signal to a step's `srun`, for a step that was started from outside the job.
         case forward
-        /// Ends the job of `salloc`.
+        /// Ends a job that `salloc` created.
         case release
     }
 
@@ -36,12 +36,12 @@ package enum JobProgram {
     package static let (timeoutCode, canceledCode): (Int32, Int32) = (191, 192)
     /// How long processes have between SIGTERM and SIGKILL.
     static let killWait: Duration = .seconds(30)
-    /// How long a command from outside waits for a supervisor that has only just started.
+    /// How long a command from outside the job waits for a newly started supervisor to be ready.
     private static let startWaitMax: Duration = .seconds(60)
 
     /// Runs the role that a command line names, and returns its exit code; `nil` if it names none.
     package static func run(_ line: [String]) -> Int32? {
-        // Require a container: these roles signal every process that they can see.
+        // Run only inside a task's container: these roles signal every process that they can see.
         guard let name = line.first.flatMap({ LocalPath($0).names.last }), line.count > 1,
             [TaskClient.supervisorName, shellName].contains(name),
             access(TaskClient.folder, F_OK) == 0

@@ -9,7 +9,8 @@ package enum JobSetting: String, CaseIterable {
     case output, error, input
     /// The time limit in seconds.
     case limit
-    /// `--signal` as `REQUEST@SECONDS`: a `JobSignal`, and its delay after the job starts.
+    /// Slurm's `--signal`, encoded as `REQUEST@SECONDS`: send this `JobSignal` so many seconds
+    /// after the job starts.
     case warning
     /// How many times the job may requeue itself.
     ///
@@ -42,7 +43,7 @@ package enum JobMode: String {
     case script
     /// The job runs a single `srun` step.
     case step
-    /// A command that gets the terminal.
+    /// The job runs an interactive command, attached to the user's terminal.
     case terminal
     /// No command: the steps come from `srun` outside the job.
     case allocation

@@ -1,7 +1,7 @@
 import Console
 import Model
 
-/// Encodes requests to signal a job's processes as real-time signals.
+/// Encodes a signal for a job's processes, and who gets it, as a single real-time signal.
 ///
 /// The API can signal only the job's `Supervisor`. Release 0.3.0 uses the same numbers.
 package enum JobSignal {
@@ -24,7 +24,7 @@ package enum JobSignal {
     /// All real-time signals that a job understands.
     static var requests: [Int32] { Array(firstRealTime...cancel) }
 
-    /// Decodes a real-time signal into a signal and its audience.
+    /// Decodes a real-time signal into the signal to forward and the job processes that get it.
     static func meaning(of request: Int32) -> (signal: Int32, audience: Audience)? {
         let (row, position) = (request - firstRealTime).quotientAndRemainder(
             dividingBy: Int32(numbers.count))

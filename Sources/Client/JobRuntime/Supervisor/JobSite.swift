@@ -16,7 +16,7 @@ package struct JobSite: Sendable {
     /// Where the supervisor listens, on the first node.
     static let socket = "\(folder)/socket"
 
-    /// The path of a symlink to the process ID of an `srun` called from outside the job.
+    /// The path of the symlink that records the PID of an `srun` called from outside the job.
     static func entry(_ name: String) -> String { "\(folder)/entry-\(name)" }
 
     /// The job that this process runs in; `nil` outside a job.
@@ -54,7 +54,7 @@ package struct JobSite: Sendable {
         return site
     }
 
-    /// Builds a site from this process's environment, adding the job's Slurm variables.
+    /// Describes the job from this process's environment, adding the job's Slurm variables.
     static func describingOwn() throws -> JobSite {
         var site = JobSite(variables: .own)
         site.describeJob()

@@ -30,7 +30,7 @@ struct JobWork {
             JobWork.bytes(ofEscaped: Variables.own[.script] ?? ""), to: command[0], mode: 0o700)
     }
 
-    /// Starts the command in its own process group, with the job's files.
+    /// Starts the job's command in its own process group, with the job's input and output files.
     mutating func start(with variables: Variables) throws -> pid_t {
         let settings = Variables.own
         if let mask = settings[.umask].flatMap({ mode_t($0, radix: 8) }) { umask(mask) }

@@ -9,7 +9,7 @@ package struct StepDemand: Equatable, Sendable {
     var gpus: [Int]
     /// Whether the step shares its resources with other steps.
     var overlaps: Bool
-    /// The memory on each node.
+    /// The memory that the step needs on each node, in MiB.
     var mebibytes: Int
 }
 
@@ -38,7 +38,7 @@ struct StepLedger {
         freeGPUs = Array(repeating: Array(0..<gpus), count: nodeCount)
     }
 
-    /// Reserves idle nodes, or else the first that have room; `nil` if the step must wait.
+    /// Reserves a step's resources, on idle nodes if possible; `nil` if the step must wait.
     mutating func take(_ demand: StepDemand) -> StepGrant? {
         let idle = demand.allowed.filter { runningCounts[$0] == 0 }
         guard let grant = fit(demand, on: idle) ?? fit(demand, on: demand.allowed) else {

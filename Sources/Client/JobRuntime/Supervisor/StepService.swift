@@ -3,7 +3,7 @@ import Console
 import Glibc
 import OperatingSystem
 
-/// Serves the supervisor's socket and tracks steps, each of which ends with its connection.
+/// Serves the supervisor's socket and tracks steps; a step ends when its connection closes.
 final class StepService {
     private struct Caller {
         let link: JobLink

@@ -3,7 +3,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// A job's main process: runs its script, forwards signals and keeps its timers, without the API.
+/// A job's main process: runs the script, forwards signals and runs timers, without API calls.
 final class Supervisor {
     /// Why the job's processes were asked to end.
     private enum Ending { case byNode, cancel, timeout, requeue }
@@ -26,7 +26,7 @@ final class Supervisor {
     private let began = ContinuousClock.now
     private let limit = Variables.own.number(.limit).map { Duration.seconds($0) }
     private let requeuesMax = Variables.own.number(.requeues) ?? 0
-    /// How far the node's timer for the job's time limit may run ahead of the supervisor's.
+    /// How much earlier than the supervisor the node may consider the job's time limit reached.
     private static let startLagMax: Duration = .seconds(5)
 
     init(_ site: JobSite, arguments: [String]) throws {
@@ -35,7 +35,7 @@ final class Supervisor {
         (steps, work) = try (StepService(site), JobWork(arguments: arguments))
     }
 
-    /// Returns the job's exit code.
+    /// Runs the job, and returns its exit code.
     func run() -> Int32 {
         defer { work.removeFiles() }
         repeat {
@@ -62,7 +62,7 @@ final class Supervisor {
         if warning.count == 2 {
             alarms[.warning(request: warning[0])] = .now + .seconds(warning[1])
         }
-        // If the job cannot requeue, the node enforces the time limit instead.
+        // Enforce the time limit here only if the job can requeue; otherwise the node does.
         if let limit, requeuesMax > 0 { alarms[.limit] = .now + limit }
         guard work.mode != .allocation else { return }
         var variables = site.variables
@@ -134,7 +134,9 @@ final class Supervisor {
         }
     }
 
-    /// Asks all processes to exit, as Slurm does; a later call matters only during a requeue.
+    /// Asks the job's processes to exit, as Slurm does.
+    ///
+    /// Later calls are ignored, except that another reason to stop overrides a requeue.
     private func stop(_ new: Ending) {
         guard ending == nil || ending == .requeue && new != .requeue else { return }
         ending = new

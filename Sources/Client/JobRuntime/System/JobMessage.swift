@@ -8,25 +8,29 @@ package enum JobMessage: Equatable, Sendable {
     /// Which of a step's processes get a signal.
     package enum Reach: Int, Sendable {
         case tasks
-        /// The tasks and their descendants.
+        /// The signal goes to a step's tasks and all their descendant processes.
         case families
-        /// The tasks and their descendants; on all but the job's first node, the step first waits
-        /// for that node to send SIGTERM itself.
+        /// The signal goes to a step's tasks and their descendants.
+        ///
+        /// On all but the job's first node, the step delays SIGTERM, in case the node sends it
+        /// first.
         case unsignaledFamilies
     }
 
     /// A task's output stream; the raw value is its file descriptor.
     package enum Stream: Int, Sendable { case output = 1, errors, pmi }
 
-    /// Reserves resources until the link closes; `process` is 0 if sent from another node.
+    /// Reserves a step's resources until this connection closes.
+    ///
+    /// `process` is the PID of the step's `srun`, or 0 if that runs on another node.
     case reserve(StepDemand, process: Int)
-    /// The step has to wait.
+    /// The job lacks free resources, so the step must wait.
     case busy
     case granted(StepGrant)
     /// Tells a step that the job is ending, and that its tasks are about to be signaled.
     case stopping
     case requeue
-    /// Ends the job of `salloc`.
+    /// Ends a job that `salloc` created.
     case release
     case done
     case failed(String)

@@ -50,7 +50,7 @@ struct ProcessTree {
         descendants(of: getpid()).reduce(into: [:]) { $0[$1] = statuses[$1] }
     }
 
-    /// The other `StepParent` processes, which signal their own tasks.
+    /// The other processes that parent a step's tasks; each signals those tasks itself.
     var stepParents: Set<pid_t> {
         Set(
             statuses.filter { $0.value.name == TaskClient.supervisorName && $0.key != getpid() }

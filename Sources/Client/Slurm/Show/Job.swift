@@ -86,9 +86,9 @@ enum JobState: String, CaseIterable, Sendable {
     }
 }
 
-/// One line of `squeue` or `sacct`: a task, a member of an array, or members that have not started.
+/// One line of `squeue` or `sacct`: a task, an array member, or an array's unstarted members.
 struct Job: Sendable {
-    /// The part of an array that the line shows.
+    /// What a `Job` stands for: a whole task or array, one array member, or several members.
     enum Part: Sendable {
         case whole
         case member(UInt32, last: UInt32?)
@@ -99,7 +99,7 @@ struct Job: Sendable {
     let task: TaskView
     let part: Part
     let state: JobState
-    /// The task or array member whose execution the line shows; `nil` for members not yet started.
+    /// The task or array member that runs this job; `nil` for array members not yet started.
     let run: TaskView?
 
     /// Maps each kind of wait to its reason in `squeue`.
@@ -161,7 +161,7 @@ struct Job: Sendable {
     var nodeList: String? { nodes.count > 1 ? SlurmText.hostList(nodes) : node }
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
-    /// This process's environment if it runs inside this job; requeues are recorded nowhere else.
+    /// This process's variables, if it runs inside this job; only they record the job's requeues.
     private var own: Variables? { JobSite.current?.isNamed(id) == true ? .own : nil }
     var restartCount: Int { own?.number("SLURM_RESTART_COUNT") ?? max(0, (run?.attempt ?? 0) - 1) }
     var started: WallTime? {

@@ -65,7 +65,7 @@ struct JobFilter {
 struct JobList: Sendable {
     private let connection: Connection
 
-    /// How many members one request may ask for.
+    /// The maximum number of array members in one request.
     private static let pageSize = 10_000
 
     init(_ connection: Connection) { self.connection = connection }
@@ -74,7 +74,8 @@ struct JobList: Sendable {
     func tasks(_ filter: JobFilter) async throws -> [TaskView] {
         var found: [TaskView] = []
         if filter.ids.isEmpty {
-            // Filter by state only for unfinished jobs: a running array may have ended members.
+            // Let the node filter by state only if just unfinished jobs are wanted: an ended array
+            // member may belong to a running array.
             let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
             try await connection.forEachTask(
                 in: isOpenOnly ? RunState.open : [],
@@ -110,7 +111,7 @@ struct JobList: Sendable {
         }
     }
 
-    /// A task's rows; an array from `client run` gets a single row.
+    /// The jobs to list for a task; an array submitted by `client run` is listed as a single job.
     func jobs(of task: TaskView, in states: Set<JobState>, only wanted: Set<UInt32>? = nil)
         async throws -> [Job]
     {
@@ -120,7 +121,7 @@ struct JobList: Sendable {
         }
         let all = try await members(of: task, count: array.members)
         let chosen = all.filter { wanted?.contains($0.index) ?? true }
-        // Also fetch members listed as running: they may have ended since.
+        // Also fetch the array members listed as running: they may have ended since.
         let asked = Set(states.flatMap(\.taskStates) + [.claimed, .running])
         let isStale = { (state: RunState) in task.isTerminal && state == .queued }
         let begun = chosen.filter {

@@ -6,7 +6,7 @@ import Model
 
 /// `sacct`: lists jobs, the ended ones too, with what they have used.
 struct Sacct: SlurmProgram {
-    /// A job's own line, or that of its batch script.
+    /// One row of `sacct`'s output, for a job or for its batch script.
     private struct Row {
         let job: Job
         let isScript: Bool
@@ -151,7 +151,7 @@ struct Sacct: SlurmProgram {
         return width < 0 ? text + blanks : blanks + text
     }
 
-    /// Reads `NAME[%[-]WIDTH]`; the name may be abbreviated.
+    /// Parses a column of `--format`, `NAME[%[-]WIDTH]`; the name may be abbreviated.
     private static func column(_ text: String) throws -> Field {
         let parts = text.lowercased().fields(separatedBy: "%")
         let width = parts.count == 2 ? Int16(parts[1]).map(Int.init) : nil

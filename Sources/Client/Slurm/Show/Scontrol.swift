@@ -47,7 +47,7 @@ struct Scontrol: SlurmProgram {
             try SlurmText.hosts(name).forEach { Output.line($0) }
         case ("show", "hostlist"): Output.line(SlurmText.hostList(try SlurmText.hosts(name ?? "")))
         case ("requeue", _) where JobSite.current?.isNamed(subject) == true:
-            // A requeue sends SIGTERM to the job's processes before the reply arrives.
+            // Ignore SIGTERM: a requeue sends it to the job's processes before the reply arrives.
             signal(SIGTERM, SIG_IGN)
             try JobSite.current?.ask(.requeue)
         case ("ping", _):

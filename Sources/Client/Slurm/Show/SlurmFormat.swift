@@ -77,7 +77,7 @@ struct SlurmFormat<Row> {
         }
     }
 
-    /// Reads `%[.][WIDTH]LETTER` with any text between.
+    /// Parses `--format`: `%[.][WIDTH]LETTER` fields with any text between them.
     private mutating func read(letters text: String, _ fields: [SlurmField<Row>]) throws {
         let parts = text.fields(separatedBy: "%")
         prefix = parts.first ?? ""
@@ -92,7 +92,7 @@ struct SlurmFormat<Row> {
         }
     }
 
-    /// Reads `NAME[:[.][WIDTH][SUFFIX]]`, separated by commas.
+    /// Parses the comma-separated columns of `--Format`, each `NAME[:[.][WIDTH][SUFFIX]]`.
     private mutating func read(names text: String, _ fields: [SlurmField<Row>]) throws {
         for item in text.fields(separatedBy: ",") {
             let name = item.prefix { $0 != ":" }

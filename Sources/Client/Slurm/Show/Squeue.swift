@@ -113,7 +113,7 @@ struct Squeue: SlurmProgram {
         }
     }
 
-    /// Sorts by the letters of `--sort`, and then by submission.
+    /// Sorts jobs by the field letters of `--sort`, and then by submission order.
     private func sorted(_ jobs: [Job]) throws -> [Job] {
         let keys = (arguments["sort"] ?? "P,t").fields(separatedBy: ",")
         return try keys.reversed().reduce(jobs) { jobs, key in

@@ -6,7 +6,7 @@ import Model
 
 /// The value of `--dependency`.
 struct JobDependencies {
-    /// Slurm's conditions, by their names in the API.
+    /// Slurm's dependency types; the raw values are their names in Magpie's API.
     private enum Condition: String, CaseIterable {
         case afterok = "success"
         case afterany = "any"
@@ -96,7 +96,7 @@ struct JobDependencies {
             throw ClientFailure(
                 "--dependency aftercorr is not supported outside a shared folder: the members "
                     + "would lack the files of job \(number); use afterok")
-        // If the parent ran in another folder, wait without its files, which would replace ours.
+        // If the parent ran in another folder, don't take its files: they would replace this job's.
         case _ where parent.jobFolder != folder.path: return [wait]
         case _
         where parent.array == nil && option != .after

@@ -5,7 +5,7 @@ import JobRuntime
 import Submission
 import Workspace
 
-/// The submitter's variables that a job gets, by `--export`.
+/// The submitter's variables that a job gets, as selected by `--export`.
 struct JobEnvironment {
     private(set) var variables: [String: String] = [:]
     /// A notice about the variables that are withheld because they name a network device.
@@ -13,10 +13,10 @@ struct JobEnvironment {
 
     /// The login variables, which a job gets even with `--export=NONE`.
     private static let login = ["HOME", "USER", "LOGNAME", "SHELL"]
-    /// Variables inherited from a submitting job: as in Slurm, its array index.
+    /// The variables that a job inherits from a submitting job: the array index, as in Slurm.
     private static let inherited = ["SLURM_ARRAY_TASK_ID"]
 
-    /// Selects from the `own` variables; those that `--export` names are always included.
+    /// Selects a job's variables from the caller's (`own`), always including those in `--export`.
     init(
         export: String?, own: [String: String], isShared: Bool, hasHostNetwork: Bool,
         softwareFolders: [String] = []
@@ -43,7 +43,8 @@ struct JobEnvironment {
 
     /// This process's variables that are valid UTF-8.
     ///
-    /// In a job, those that Magpie has set are left out: a new job has its own threads and nodes.
+    /// Inside a job, it omits the variables that Magpie set, since a new job gets its own thread
+    /// counts and nodes.
     static func ofProcess(warningAs tool: SlurmTool) -> [String: String] {
         let job = JobSite.current?.variables
         let exported = Set((job?[.exported] ?? "").fields(separatedBy: ",")).union(

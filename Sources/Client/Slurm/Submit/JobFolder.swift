@@ -6,7 +6,7 @@ import Model
 
 /// The folder in which a job starts: one that the nodes share, or a copy that is sent as `/work`.
 struct JobFolder {
-    /// The absolute path on this machine.
+    /// The job folder's absolute path on this machine.
     let path: String
     /// All shared folders, if the job starts in one; otherwise none.
     let shared: [String]
@@ -18,7 +18,7 @@ struct JobFolder {
             + (Variables.own.listedTask == nil ? "" : " that this task mounts whole")
     }
 
-    /// Finds the folder that `--chdir` names, or else the current one, among the shared `folders`.
+    /// Resolves `--chdir`, or else the current folder, and checks if it is in the shared `folders`.
     init(_ wanted: String?, shared folders: [String]) throws {
         let folder = LocalPath(wanted ?? ".")
         guard folder.type == S_IFDIR, let real = folder.resolved else {

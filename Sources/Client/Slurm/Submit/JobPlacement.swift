@@ -38,7 +38,7 @@ struct JobPlacement {
         try require(NodeConstraint(names: excluded, excludes: true), for: "--exclude")
     }
 
-    /// Keeps the nodes that have a label; `subject` begins the error if there are none.
+    /// Narrows `nodes` to those with `label`; if none remain, throws an error about `subject`.
     mutating func require(_ label: String, for subject: String) throws {
         nodes = nodes.filter { $0.labels.contains(label) || GPULabel.matches(label, $0.labels) }
         labels.append(label)
@@ -48,7 +48,7 @@ struct JobPlacement {
                 + (label.hasPrefix(GPULabel.prefix) ? " --gpus" : ""))
     }
 
-    /// Applies `--nodelist`: the job needs all listed nodes, or `--nodes` of them.
+    /// Applies `--nodelist`, which restricts the job to the listed nodes.
     private mutating func readNodeList(_ arguments: SlurmArguments, among all: [NodeView]) throws {
         guard let list = arguments["nodelist"] else { return }
         let names = try SlurmText.hosts(list)

@@ -12,9 +12,9 @@ struct JobPlan {
     enum Work {
         /// A batch script with its arguments, and its path if it has one.
         case script(JobScript, arguments: [String], path: String?)
-        /// A command, as one step.
+        /// A command that runs as the job's only step.
         case step([String])
-        /// A command that gets the terminal.
+        /// An interactive command, attached to the user's terminal.
         case terminal([String])
         /// No command: the steps come from outside the job.
         case allocation
@@ -43,9 +43,9 @@ struct JobPlan {
 
     /// The maximum array size; `squeue` and `sacct` send a request for each started member.
     static let membersMax = 100_001
-    /// The most times that a job may requeue itself.
+    /// The maximum number of times that a job may requeue itself.
     private static let requeuesMax = 1_000
-    /// The options that `srun` passes to its new job's step; the rest go in variables.
+    /// The options that an `srun` outside a job passes to its step as arguments, not as variables.
     private static let stepOptions = [
         "cpus-per-task", "kill-on-bad-exit", "label", "mpi", "relative", "unbuffered", "wait",
     ]
@@ -91,7 +91,7 @@ struct JobPlan {
         try readTimes(arguments, work)
         try readQueueing(arguments)
         try readArray(arguments)
-        // If any node is too old for the supervisor, the submission fails and names it.
+        // If a node is too old to run the supervisor, the submission fails with that node's name.
         if origin.access.withClient == true || Self.needsSupervisor(work, arguments) {
             spec.container.withClient = true
             spec.command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
@@ -127,7 +127,7 @@ struct JobPlan {
         set { variables[setting.name] = newValue }
     }
 
-    /// Whether release 0.3.0's shell runtime cannot run the job.
+    /// Whether the job needs the supervisor, because release 0.3.0's shell script cannot run it.
     private static func needsSupervisor(_ work: Work, _ arguments: SlurmArguments) -> Bool {
         switch work {
         case _ where arguments.has("overcommit"), .allocation: true
@@ -183,7 +183,8 @@ struct JobPlan {
         }
         let warning = try arguments["signal"].map(Self.warning)
         let minutes = try SlurmText.minutes(arguments["time"] ?? "0")
-        // If the job may requeue, its supervisor enforces the time limit, which a requeue resets.
+        // If the job may requeue itself, its supervisor enforces the time limit and restarts the
+        // timer at each requeue.
         let choice = arguments.last(of: "requeue", "no-requeue")
         var mayRequeue = false
         if case .script(let script, _, _) = work {
@@ -202,7 +203,7 @@ struct JobPlan {
         self[.warning] = "\(warning.request)@\(delay)"
     }
 
-    /// Reads `[B:]SIGNAL[@SECONDS]`.
+    /// Parses the value of `--signal`: `[B:]SIGNAL[@SECONDS]`.
     private static func warning(_ text: String) throws -> (request: Int32, seconds: Int) {
         let scoped = text.fields(separatedBy: ":")
         let parts = (scoped.last ?? "").fields(separatedBy: "@")

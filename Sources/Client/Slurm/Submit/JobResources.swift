@@ -8,7 +8,7 @@ struct JobResources {
     /// The total number of Slurm tasks on all nodes.
     let tasks: Int
     private(set) var cpus: Int
-    /// MiB per node; `nil` uses unreserved memory, and 0 means all of a node's (see `fitted`).
+    /// The memory per node in MiB; `nil` means the unreserved memory, and 0 all of a node's memory.
     private(set) var memory: Int?
     let gpus: Int
     /// The model of GPU that is asked for.
@@ -52,7 +52,8 @@ struct JobResources {
         try readMemory(arguments)
     }
 
-    /// Checks that enough nodes can hold the job; whole-node requests get the largest nodes' size.
+    /// Checks that enough nodes can hold the job, and sizes whole-node requests to the largest
+    /// nodes.
     func fitted(to nodes: [NodeView]) throws -> JobResources {
         let fitting = nodes.filter { node in
             node.wholeCPUs >= cpus && node.mebibytes >= memory ?? 0

@@ -32,7 +32,7 @@ struct JobShape {
                 "--array is not supported for a job on several nodes; submit one job for each member"
             )
         }
-        // Use more than the minimum of nodes only to spread a given number of tasks.
+        // Use more than the minimum node count only if a task count is given, to spread the tasks.
         most = arguments.has("array") ? 1 : min(most, tasks ?? least)
         counts = least...most
     }

@@ -57,7 +57,7 @@ struct Sbatch: SlurmProgram {
                 + "its output and files, run there: \(FileReturn.command(for: id))")
     }
 
-    /// Exits with the highest exit code of the job's members, and with 1 for any other failure.
+    /// Waits for the job, and exits with its code (an array's highest), or 1 on any other failure.
     private func wait(for task: TaskView, of job: JobSubmission) async throws {
         let ended = try await job.end(of: task)
         guard ended.state != .complete else { return }

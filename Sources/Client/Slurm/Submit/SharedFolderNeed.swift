@@ -7,12 +7,12 @@ import Foundation
 struct SharedFolderNeed {
     private let tool: String
 
-    /// Each tool, and the command by which its scripts are recognized.
+    /// The tools that need a shared folder, each with the text that identifies its job scripts.
     private static let calls = [
         ("submitit", " -m submitit.core._submit "), ("batchtools", "batchtools::doJobCollection("),
     ]
 
-    /// `nil` unless a known tool generated the script.
+    /// Identifies the workflow tool that generated the script; `nil` if it is not a known one.
     init?(of script: JobScript) {
         let commands = script.text.split(whereSeparator: \.isNewline).filter { !$0.hasPrefix("#") }
         guard
@@ -22,7 +22,7 @@ struct SharedFolderNeed {
         tool = call.0
     }
 
-    /// Throws the error for a job whose folder is not among the node's `shared` ones.
+    /// Throws an error saying that the job's folder is not one of the node's `shared` folders.
     func refuse(in folder: JobFolder, shared: [String], isOnNode: Bool) throws {
         let sharing =
             "if all nodes have this folder at the same path, run: client cluster up --set "

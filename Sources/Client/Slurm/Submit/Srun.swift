@@ -34,7 +34,8 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
-        // Outside a job, submit a new job. In a job's exec session, the umask variable is set.
+        // Outside a job, submit a new job. Slurm's variables show that this is inside one; in an
+        // exec session, the job's umask variable does.
         let marks = ["SLURM_JOB_ID", "SLURM_JOBID", JobSetting.umask.name]
         guard arguments.has("jobid") || marks.contains(where: { Variables.own[$0] != nil }) else {
             return try await runAsJob()

@@ -9,7 +9,7 @@ package enum ArrayText {
     /// The maximum number of characters of failed indices in a summary.
     private static let indicesLengthMax = 200
 
-    /// The members by state, such as `3 failed, 997 complete`.
+    /// Formats an array's member counts by state, such as `3 failed, 997 complete`.
     package static func counts(_ array: ArrayProgressView) -> String {
         states.filter { array.counts[$0] > 0 }.map { "\(array.counts[$0]) \($0)" }.joined(
             separator: ", ")
@@ -20,7 +20,7 @@ package enum ArrayText {
         task.array.map { "[\(counts($0))] " } ?? ""
     }
 
-    /// Describes how an incomplete array ended.
+    /// Describes the outcome of an array that did not complete.
     static func summary(of task: TaskView, _ array: ArrayProgressView, subject: String) -> [String]
     {
         let end = task.state == .failed ? "failed" : "was \(task.state)"

@@ -5,7 +5,7 @@ import ControlAPI
 import Synchronization
 import Workspace
 
-/// Attaches to a newly submitted array, and returns its progress, output, files and exit code.
+/// Attaches to a newly submitted array, and relays its progress, output, files and exit code.
 final class AttachedArray {
     private let connection: Connection
     private let array: TaskView
@@ -17,7 +17,7 @@ final class AttachedArray {
     private let follower: Follower?
     private let bar = ArrayProgressBar()
     private var feed: ChunkFeed
-    /// The size of the files that stay on the nodes.
+    /// The size of the array's output files that are not downloaded.
     private var keptSizeBytes: UInt64 = 0
     /// How many chunks failed to store their outputs, in a run that does not download them.
     private var unstoredCount = 0
@@ -25,7 +25,7 @@ final class AttachedArray {
     private var notices = FileNotices()
     private var resumed: ResumedMembers
 
-    /// How many failed members get a message of their own.
+    /// How many failed array members are reported individually.
     private static let failuresShownMax = 10
 
     init(
@@ -96,7 +96,7 @@ final class AttachedArray {
         throw ClientExit(code == 0 && download?.isIncomplete ?? (unstoredCount > 0) ? 125 : code)
     }
 
-    /// A member's entry as one line of safe text.
+    /// An array member's entry as one line that is safe to print.
     private func entry(of index: UInt32) throws -> String? {
         if let values = grid?.text(of: index) { return TerminalText.escaped(values) }
         return try submission.entries?.entry(index).map {
@@ -157,7 +157,7 @@ final class AttachedArray {
         }
     }
 
-    /// Cancels the array if its output cannot be written, and still fetches its files.
+    /// Handles a run's error; if writing output failed, cancels the array and fetches its files.
     private func failure(after error: any Error) async -> any Error {
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()

@@ -4,7 +4,7 @@ import ControlAPI
 import Glibc
 import Workspace
 
-/// Attaches to a newly submitted task: forwards its input, and returns its output, files and exit code.
+/// Attaches to a newly submitted task, and relays its input, output, files and exit code.
 struct AttachedRun {
     let connection: Connection
     let task: TaskView
@@ -95,7 +95,7 @@ struct AttachedRun {
         _ = try? await connection.task(ended.id, waiting: 2, timeout: .seconds(5))
     }
 
-    /// Stops the task if its output cannot be written, and still fetches its files.
+    /// Handles a run's error; if writing the output failed, stops the task and fetches its files.
     private func failure(after error: any Error, _ files: FileReturn, _ liveSync: LiveSync?) async
         -> any Error
     {

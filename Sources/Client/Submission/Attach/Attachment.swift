@@ -8,7 +8,7 @@ package struct Attachment {
     private let task: String
     private let selection: LogSelection
     private let lines: LogLines
-    /// Whether a person waits here for a task that was just submitted.
+    /// Whether a user is waiting in this process for a task that it has just submitted.
     var isInteractive = false
 
     /// Prepares to show the selected output of a task, given its full ID.

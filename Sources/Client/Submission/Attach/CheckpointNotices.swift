@@ -6,7 +6,7 @@ import Workspace
 /// Prints an attached run's checkpoint problems, and where later attempts resume from.
 final class CheckpointNotices: Sendable {
     private let told = Mutex<Set<String>>([])
-    /// The submitted spec, which the wording depends on; some API replies omit it.
+    /// The submitted spec, which affects the notices' wording; kept since some API replies omit it.
     private let spec: SpecView?
 
     init(for spec: SpecView? = nil) { self.spec = spec }

@@ -29,7 +29,7 @@ package enum NetworkHint {
         }
     }
 
-    /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
+    /// Suggests `--network outbound` if a task, or an array's first failed member, needed it.
     package static func show(for task: TaskView, _ connection: Connection) async {
         guard task.state == .failed, [nil, "none"].contains(task.spec?.container.network) else {
             return

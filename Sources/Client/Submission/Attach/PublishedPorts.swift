@@ -31,7 +31,7 @@ struct PublishedPorts {
         try await node.checkForwarding()
     }
 
-    /// Prints the URLs, and forwards to a task that was just submitted while `body` follows it.
+    /// Prints the ports' URLs, and forwards the ports to a newly submitted task while `body` runs.
     func forward(to task: TaskView, during body: () async throws -> Void) async throws {
         for mapping in mappings {
             Output.notice("forwarding \(mapping.url) to port \(mapping.remote) of the task")

@@ -13,13 +13,13 @@ struct QueueHint {
         "turn", "fetch", "no_room", "kept_room", "array_limit", "user_limit",
     ]
 
-    /// The last wait that was reported.
+    /// The last wait reason that was printed.
     private var told: WaitView?
     private var lastKind: String? = "turn"
     /// The task's attempt at the last poll.
     private var attempt = 0
 
-    /// Starts with the wait that the submission's reply reported, if any.
+    /// Creates a reporter; `told` is the wait reason already printed at submission, if any.
     init(told: WaitView?) { self.told = told }
 
     /// Polls a newly submitted task, until the returned Swift task is canceled.

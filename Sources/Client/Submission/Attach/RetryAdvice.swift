@@ -53,7 +53,7 @@ package struct RetryAdvice {
         if spec.unnamedLimits?.contains("memory") != true, !task.has(.nodeOutOfMemory) {
             memoryBytes = spec.memory.map { 2 * min($0, .max / 2) }
         } else if let peak = task.usage?.memoryPeak, peak > spec.memory ?? 0 {
-            // The task hit no limit, so reserve its peak + 25%, rounded up to a power of two.
+            // The task hit no limit, so use its peak memory + 25%, rounded up to a power of two.
             memoryBytes = max(
                 memoryBytes ?? 0, 1 << (UInt64.bitWidth - (peak + peak / 4).leadingZeroBitCount))
         }

@@ -65,7 +65,7 @@ final class SignalForwarder: @unchecked Sendable {
         /// A second Ctrl-C within this time cancels the task.
         static let pairWithin: Duration = .seconds(1)
 
-        /// For this long after a failed forward, Ctrl-C exits instead of trying the node again.
+        /// For this long after a signal could not be forwarded, Ctrl-C exits instead of retrying.
         static let cutOffTime: Duration = .seconds(10)
 
         /// Whether the task has been canceled, so its program was already told to exit.
@@ -103,7 +103,7 @@ final class SignalForwarder: @unchecked Sendable {
         }
     }
 
-    /// Starts forwarding once the task is accepted.
+    /// Starts forwarding signals; call it once the cluster has accepted the task.
     func attach(to connection: Connection) {
         let early = lock.withLock {
             self.connection = connection
@@ -169,7 +169,8 @@ final class SignalForwarder: @unchecked Sendable {
         }
     }
 
-    /// Prints how to cancel the task by hand, early, since the client may soon be killed.
+    /// Reports an unresponsive node and how to cancel the task by hand, before the client is
+    /// killed.
     private func tellDelay() {
         Output.notice(
             "the node is not responding; still trying to stop the task; to do "
@@ -180,7 +181,7 @@ final class SignalForwarder: @unchecked Sendable {
     private func end(_ signal: Int32, _ connection: Connection) {
         let ending = Task { [self] in
             do {
-                // Keep retrying, or the task would run alongside the user's resubmission.
+                // Keep trying to stop the task, or it could run alongside a resubmitted copy.
                 let attempt = try await Outage.outlast(
                     upTo: Self.absenceMax, from: WakingClock.now, onDelay: tellDelay
                 ) { try await endTask(signal, connection) }

@@ -2,7 +2,7 @@ import ControlAPI
 
 /// Who can stop a signaled or canceled task, according to the connected node.
 enum StopAuthority {
-    /// The task's node stops it, after the full grace period if necessary.
+    /// The task's own node can stop the task, which may take the full grace period.
     case node
     /// The lock closes the task: at once if it is queued, and later if its node is lost.
     case lock
@@ -18,7 +18,7 @@ enum StopAuthority {
         }
         let voters = nodes.filter(\.voter)
         let isCutOff = !voters.isEmpty && voters.count(where: \.state.isUp) <= voters.count / 2
-        // Running chunks get their grace period; the lock closes those of lost nodes.
+        // Live nodes stop their chunks with a grace period; the lock closes chunks on lost nodes.
         let hasRunningChunks = task.array?.counts[.running] ?? 0 > 0 && task.waitsFor == nil
         self = isCutOff ? .nobody : hasRunningChunks ? .node : .lock
     }

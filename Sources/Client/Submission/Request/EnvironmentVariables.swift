@@ -59,7 +59,7 @@ package enum EnvironmentVariables {
         return settings
     }
 
-    /// What a line of a file sets, if anything; a value keeps its quotes and blanks, as with docker.
+    /// Parses a line of an `--env-file`; as with docker, the value keeps its quotes and blanks.
     private static func setting(
         _ line: TextFile.Line, _ own: (String) -> [UInt8]?
     ) throws(InvalidInput) -> [String] {

@@ -16,11 +16,11 @@ struct GPUSelection {
 
     private static let name = "CUDA_VISIBLE_DEVICES"
     private static let endings = [".py", ".sh", ".bash", ".R", ".jl", ".env"]
-    /// How many different words are tried as paths, how many scripts are read, and how much of each.
+    /// Limits on the search: the words tried as paths, the scripts read, and the bytes of each.
     private static let wordCountMax = 2_000
     private static let scriptCountMax = 16
     private static let scriptSizeBytesMax = 256 << 10
-    /// The most `--grid` combinations that are checked.
+    /// The maximum number of `--grid` combinations that are checked.
     private static let memberCountMax = 1_000
 
     /// A warning about the first value that hides GPUs; `script` is a batch script's text.
@@ -43,7 +43,7 @@ struct GPUSelection {
         return search.notice(inScriptsOf: spec.command + [script ?? ""])
     }
 
-    /// The text with each grid member's values substituted.
+    /// One copy of `text` for each `--grid` combination, with its values substituted.
     private static func variants(of text: String, grid settings: [String]) -> [String] {
         guard strstr(text, name) != nil, let grid = try? Grid(settings) else { return [text] }
         return (1...min(grid.count, memberCountMax)).map { index in
@@ -93,7 +93,7 @@ struct GPUSelection {
         guard strstr(text, Self.name) != nil else { return nil }
         for (number, line) in Self.lines(of: text).enumerated() {
             guard let value = value(in: line, isPython: isPython) else { continue }
-            // CUDA ignores the list from the first nonexistent device on.
+            // CUDA ignores the first nonexistent device in the list, and all devices after it.
             let devices = value.split { !$0.isNumber }
             let usable = devices.prefix { Int($0).map { $0 < count } == true }.count
             guard usable < min(devices.count, count) else { continue }

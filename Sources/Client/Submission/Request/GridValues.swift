@@ -3,12 +3,12 @@
 /// The client escapes those commas with backslashes. Nodes split at every unescaped comma, and
 /// changing that would alter the members of stored grids.
 package struct GridValues {
-    /// The setting as `Grid` reads it.
+    /// The `--grid` setting, with the commas inside values escaped by backslashes.
     package let setting: String
     /// The warning for an unclosed bracket, after which commas still separate values.
     package let notice: String?
 
-    /// Reads `NAME=VALUES`.
+    /// Parses a `--grid` setting: `NAME=VALUES`.
     package init(_ typed: String) {
         let text = Array(typed.utf8)
         let (comma, backslash) = (UInt8(ascii: ","), UInt8(ascii: "\\"))
@@ -24,7 +24,7 @@ package struct GridValues {
             if "([{".utf8.contains(byte) {
                 open.append(index)
             } else if ")]}".utf8.contains(byte), let start = open.popLast() {
-                // Any closing bracket matches, as in the interval [0,1).
+                // Any closing bracket ends any opening one, as in the interval [0,1).
                 groups.insert(contentsOf: start..<index)
             } else if "\"'".utf8.contains(byte), index > 0,
                 "=,:([{ ".utf8.contains(text[index - 1]),

@@ -29,7 +29,8 @@ enum Parents {
         return resolved
     }
 
-    /// Applies a parent's `--after-*` condition to its `--upload-from`, if it has checkpoints.
+    /// Copies each `--after-*` condition to the `--upload-from` of the same parent, if that parent
+    /// takes checkpoints.
     ///
     /// A Slurm job's parent needs no checkpoint: the job gets whatever files a failed parent left.
     private static func takingCheckpoints(

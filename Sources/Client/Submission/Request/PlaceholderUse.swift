@@ -14,14 +14,14 @@ struct PlaceholderUse {
 
     /// Programs that interpret `{}` themselves.
     private static let users: Set = ["find", "fd", "xargs", "parallel", "jq", "client", "magpie"]
-    /// How many of the local files that the command names are searched, and how much of each.
+    /// Limits on searching the local files in a command: how many files, and how much of each.
     private static let fileCountMax = 4
     private static let searchedSizeBytesMax = 8 << 20
 
     /// Whether an argument is exactly `{}`.
     var isArgument: Bool { command.contains(ArrayEntries.placeholder) }
 
-    /// Whether one of the command's programs reads `{}` itself.
+    /// Whether a program in the command gives `{}` its own meaning, as `find` and `xargs` do.
     var isOwn: Bool {
         command.compactMap { $0.fields(separatedBy: "/").last }.contains(where: Self.users.contains)
     }

@@ -7,7 +7,7 @@ import Workspace
 ///
 /// Variables whose values are hidden are taken from the shell that runs the line.
 package struct RunLine {
-    /// The unquoted arguments.
+    /// The arguments of the equivalent `client run` command, unquoted.
     package var words: [String] {
         invocation + (command.first?.hasPrefix("-") == true ? ["--"] : []) + command
     }
@@ -17,10 +17,10 @@ package struct RunLine {
     /// The folder to run the line in; `nil` for the current folder.
     private let folder: String?
 
-    /// The default spec, for recognizing unset limits on nodes without `unnamed_limits`.
+    /// The default spec, used to recognize unset limits if a node doesn't report `unnamed_limits`.
     private static let defaults = SpecView(TaskSpec(command: []))
 
-    /// Makes the line; for a member of an array, it runs that member alone.
+    /// Builds the `client run` line for a spec; with `member`, for that array member alone.
     package init(_ spec: SpecView, member: MemberView? = nil) {
         var (words, shown) = (["client", "run"], RunLine.withoutImpliedValues(spec))
         let typed = spec.localOptions?.prefix { $0 != "--" }
@@ -102,7 +102,7 @@ package struct RunLine {
         return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
     }
 
-    /// The `--with` options for the installed folders on `PATH`, which imply the other folders.
+    /// The `--with` options for the installed folders on `PATH`; the rest are sent automatically.
     private static func arguments(for software: SoftwareView) -> [String] {
         let links = software.links ?? []
         let named = (software.searchPath ?? []).compactMap { directory in

@@ -30,7 +30,7 @@ extension RunRequest {
         // Prepare before catching signals, so that Ctrl-C aborts the pull or the upload.
         var (id, submission) = try await request.prepare(on: connection, linksFolder: true)
         let isToldOfInput = showUnreadInput()
-        // Check again at the end: the pipe's writer may be slow to start.
+        // Check for unread input again at the end: the pipe's writer may be slow to start.
         defer { if !isToldOfInput { _ = showUnreadInput() } }
         let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
         let interrupts =
@@ -39,7 +39,7 @@ extension RunRequest {
             : SignalForwarder(task: id, runsAgain: runsAgain, isArray: isArray, terminal: terminal)
         let reply = try await hasLiveSync ? submission.submitWithLiveSync() : submission.submit()
         idFile?.write(reply.task.id)
-        // Attach before printing notices, which may prompt the user to press Ctrl-C.
+        // Start forwarding signals first: the notices may prompt the user to press Ctrl-C.
         interrupts?.attach(to: connection)
         Output.notice(reply.notice)
         Output.notice(StartTime.notice(for: spec, now: .now))

@@ -29,14 +29,14 @@ package struct RunRequest {
     package var gridNotices: [String] = []
     /// The text of a job's batch script.
     package var script: String?
-    /// Whether `run` returns at once, tags output lines, and keeps the members' order.
+    /// Whether `run` detaches, tags output lines, and prints array members' output in index order.
     package var (isDetached, isTagged, keepsOrder) = (false, false, false)
     /// The values of `--publish`.
     package var ports: [String] = []
     /// Where `run` writes the task's ID.
     package var idFile: String?
 
-    /// The options that name local files, as they were typed; `status` repeats them.
+    /// The options that refer to local files, as typed; `client status` shows them.
     package var typedOptions: [String] = []
 
     /// Creates a request with default options.
@@ -78,14 +78,14 @@ package struct RunRequest {
         return spec
     }
 
-    /// Finds the parents, reads the entries, pulls the image and uploads the files.
+    /// Resolves the parent tasks, reads the array's entries, pulls the image and uploads the files.
     package func prepare(on connection: Connection, linksFolder: Bool = false) async throws -> (
         id: String, submission: FileSubmission
     ) {
         var spec = try checkedSpec()
         spec.dependencies = try await Parents.resolve(parents, isJob: isJob, connection).nonEmpty
         let api = BlobAPI(connection)
-        // Read the entries first: the program that writes them may also write the files.
+        // Read the array's entries first: the program that prints them may also write the uploads.
         let list = try readEntries(into: &spec)
         try Self.check(spec)
         let use = PlaceholderUse(command: spec.command, isProject: files.project != nil)
@@ -116,7 +116,7 @@ package struct RunRequest {
             request.spec.localFolder = LocalPath(".").resolved
             let words =
                 typedOptions + (plan.uploads.command == spec.command ? [] : ["--"] + spec.command)
-            // The recorded options must not push a long command over the spec's size limit.
+            // Record the typed options only if that cannot push the spec over its size limit.
             if (words + spec.command).reduce(0, { $0 + $1.utf8.count + 8 }) < TaskSpec.sizeBytesMax
                 / 8
             {
@@ -142,7 +142,7 @@ package struct RunRequest {
         plan.warnings { _ in false }.forEach(Output.notice)
     }
 
-    /// Reads the entries, if any, and sets the array's indices from them.
+    /// Reads the array's entries, if any, and sets its indices from them.
     func readEntries(into spec: inout SpecView) throws -> EntryList? {
         guard let entries else { return nil }
         let list = try EntryList(path: entries.path, isNulSeparated: entries.isNulSeparated)

@@ -2,19 +2,19 @@ import Console
 import ControlAPI
 import Model
 
-/// The value of `--at`, as the user writes it and as the client confirms it.
+/// Parses the start time in `--at`, and formats the notice that confirms it.
 package enum StartTime {
     /// How far in the past `--at` must be to cause a warning.
     private static let pastMin: Duration = .seconds(60)
 
-    /// Converts what the user wrote to the form that the API takes.
+    /// Converts a task's start time from the user's notation to the API's.
     package static func resolve(_ text: String?) throws -> String? {
         try RunRequest.reading("--at", text) { (text) throws(InvalidInput) in
             Quantities.text(try Quantities.startTime(text, now: .now, zone: .local))
         }
     }
 
-    /// Says how the time was understood, so that a wrong day or year is noticed.
+    /// A notice with the parsed start time, so that the user spots a wrong day or year.
     static func notice(for spec: SpecView, now: WallTime) -> String? {
         guard let time = WallTime(api: spec.notBefore) else { return nil }
         let text = ClockZone.local.text(time)

@@ -11,16 +11,16 @@ package struct ResultFile: Equatable, Sendable {
     package struct Field: Equatable, Sendable {
         /// The key or the column's heading; nested keys are joined by dots.
         package let name: String
-        /// The value.
+        /// The field's value, as text.
         package let text: String
     }
 
-    /// The fields, in the order of a table's columns, or of the sorted keys.
+    /// The file's fields: in column order if it is a table, otherwise sorted by key.
     package let fields: [Field]
 
     /// The largest file that is read.
     static let sizeBytesMax = 64 << 20
-    /// The most fields of one file.
+    /// The maximum number of fields in one result file.
     static let fieldCountMax = 1_000
 
     /// Parses a result file; `name` is the field name to use for a number that has none.
@@ -76,7 +76,7 @@ package struct ResultFile: Equatable, Sendable {
             ?? String(decoding: line, as: UTF8.self)
     }
 
-    /// The whole text as JSON, or else the last of its JSON lines.
+    /// Parses the whole file as JSON, or else its last record as JSON Lines.
     private static func record(in lines: [String], isGrowing: Bool) throws(InvalidInput)
         -> JSONValue
     {
@@ -104,11 +104,11 @@ package struct ResultFile: Equatable, Sendable {
     }
 }
 
-/// The numbers in a JSON value.
+/// A JSON value, reduced to the numbers that it contains.
 private indirect enum JSONValue: Decodable {
     case number(String)
     case object([String: JSONValue])
-    /// The last element of a list.
+    /// A JSON array, of which only the last element is kept.
     case last(JSONValue)
     case other
 

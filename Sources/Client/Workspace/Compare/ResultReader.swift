@@ -23,7 +23,9 @@ package struct ResultReader: Sendable {
     private let positions: [UInt32: Int]
     private let names: [String]
 
-    /// `paths` are files or globs in `/work`; `{NAME}`, `{}` and `{index}` expand per array member.
+    /// Prepares to read `paths`, which are files or globs in `/work`.
+    ///
+    /// `{NAME}`, `{}` and `{index}` in them are expanded for each array member.
     package init(_ paths: [String], of task: TaskView, rows: [RowView], _ api: BlobAPI) {
         (self.paths, self.task, self.rows, reader) = (paths, task, rows, PartReader(api))
         positions = Dictionary(rows.enumerated().map { ($1.index ?? 0, $0) }) { $1 }
@@ -60,7 +62,7 @@ package struct ResultReader: Sendable {
         return readings
     }
 
-    /// The deepest file or folder that holds all paths of all members.
+    /// The longest path prefix shared by the result files of all array members.
     private func commonStart() throws -> String {
         let starts = try paths.map { path in
             let fixed = path.fields(separatedBy: "/").prefix { !$0.contains("{") }

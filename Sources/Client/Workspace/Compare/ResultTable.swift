@@ -10,10 +10,11 @@ struct ResultTable {
     private static let separators: [Character] = ["\t", ";", ",", "|", " "]
     /// How many lines of a long file's beginning, and of its end, are read.
     private static let edgeLineCount = 2_000
-    /// Rows that match in one of these columns are merged, since Lightning splits its records.
+    /// The columns that identify a record; rows with the same value are merged, since PyTorch
+    /// Lightning spreads one record over several rows.
     private static let counters = ["epoch", "step"]
 
-    /// Finds the separator, the headings below any title, and the last row above any note.
+    /// Parses a table's separator, headings and last data row, ignoring any title or footnote.
     init(_ all: [String], name: String) throws(InvalidInput) {
         var lines =
             all.prefix(Self.edgeLineCount)

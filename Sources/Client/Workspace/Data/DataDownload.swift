@@ -13,14 +13,14 @@ package struct DataDownload {
     private let path: TreePath
     private let api: BlobAPI
 
-    /// Reads `NAME[@VERSION][:PATH]`.
+    /// Parses a data set reference: `NAME[@VERSION][:PATH]`.
     package init(_ word: String, _ node: Connection) throws {
         let parts = try DataMount.parts(of: word)
         (name, version, path) = (parts.name, parts.version, try TreePath(parts.path ?? ""))
         api = BlobAPI(node)
     }
 
-    /// Merges the files into `given`; the default is the data set's name, or `.` for a subpath.
+    /// Downloads into the folder `given`: by default the data set's name, or `.` for a subpath.
     package func run(to given: String?) async throws {
         guard given != "-" else {
             throw ClientFailure(

@@ -12,7 +12,7 @@ package struct DataUpload: Sendable {
     private let source: PackSource
     private let api: BlobAPI
 
-    /// The most upload attempts; an upload is retried if files change or the node loses blobs.
+    /// The maximum number of tries; an upload is retried if files change or the node loses blobs.
     private static let attemptsMax = 3
 
     /// Checks the arguments; with `followsLinks`, symlinks are replaced by their targets.
@@ -27,14 +27,14 @@ package struct DataUpload: Sendable {
         if type != S_IFDIR { source.destination = try TreePath(LocalPath(path).name ?? name) }
         source.entryCountMax = TreeLimits.dataEntryCountMax
         source.keptLinkTargets = followsLinks ? [] : nil
-        // Omit `.git`: its config may contain credentials, and its history deleted files.
+        // Omit `.git`: its config may hold credentials, and its history may hold deleted files.
         source.omittedPaths = [try TreePath(".git")]
         (self.name, self.source, api) = (name, source, BlobAPI(node))
     }
 
     /// Uploads the data set, registers its name, replicates it, and reports the outcome.
     package func run() async throws -> DataView {
-        // Stay with one node: another would lack the blobs.
+        // Pin the connection to one node: after a failover, the uploaded blobs would be missing.
         let api = BlobAPI(try await api.connection.pinned())
         let former = try await api.check(data: name, DataCheck()).current
         let (result, plan) = try await store(api)
@@ -84,7 +84,7 @@ package struct DataUpload: Sendable {
                 return (result, plan)
             } catch let error as ServerError where error.status == 409 && attempt < Self.attemptsMax
             {
-                // The node has removed blobs that it had reported as present.
+                // Retry: the node has removed blobs that it had reported as present.
             }
         }
         throw ClientFailure(
@@ -112,7 +112,8 @@ package struct DataUpload: Sendable {
         options.entryCountMax = TreeLimits.dataEntryCountMax
     }
 
-    /// Waits for replication while it advances, asking again when the node's 1-hour wait ends.
+    /// Waits for a tree's replication while it makes progress, repeating the request after each
+    /// 1-hour timeout.
     private func copy(_ tree: FileTree, wanted: Int, _ api: BlobAPI) async throws -> Int {
         let bar = ProgressBar("copying to a second node")
         defer { bar.finish() }

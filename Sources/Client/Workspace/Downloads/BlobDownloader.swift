@@ -2,13 +2,13 @@ import APIClient
 import FileTrees
 import Model
 
-/// Reads the blobs of one tree from a node, ahead of the unpacker; one thread at a time.
+/// Downloads one tree's blobs from a node, reading ahead of the unpacker; not thread-safe.
 final class BlobDownloader: BlobSource {
     /// The blobs that were prefetched in one batch for this tree and others.
     let prefetch: TreePrefetch?
     private let tree: BlobDigest
     private let feed: BlobFeed
-    /// The last blob that no node had.
+    /// The most recent blob that could not be found on any node.
     private var missing: BlobDigest?
 
     init(

@@ -7,7 +7,7 @@ import Synchronization
 final class BlobFeed {
     private let api: BlobAPI
     private let isCanceled: () -> Bool
-    /// The blobs not yet taken, in order; their bytes come from `arrived`, then from `backlog`.
+    /// The blobs still to be read, in order; their bytes are in `arrived`, followed by `backlog`.
     private var expected: ArraySlice<TreeBlob> = []
     private var arrived: [[UInt8]] = []
     private var backlog: Backlog<[UInt8]>?
@@ -15,7 +15,7 @@ final class BlobFeed {
 
     /// How much is read ahead; twice as much may be in memory.
     private static let aheadSizeBytesMax = 8 << 20
-    /// The most unwanted blobs to read and discard; to skip more, a new request is cheaper.
+    /// How many unwanted blobs may be read and discarded; to skip more, a new request is cheaper.
     private static let skippedCountMax = 4
     /// How often a waiting reader checks for an interruption.
     private static let pollInterval: DispatchTimeInterval = .milliseconds(100)

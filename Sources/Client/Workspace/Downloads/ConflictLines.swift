@@ -1,7 +1,7 @@
 import ControlAPI
 import FileTrees
 
-/// Reports merge conflicts, one line per reason: the kept files and their other versions.
+/// Reports merge conflicts, one line per reason, with the winning files and their other versions.
 struct ConflictLines {
     private struct Line {
         let reason: MergeConflict.Reason
@@ -13,7 +13,7 @@ struct ConflictLines {
 
     /// Advice for when several array members write the same path.
     static let apartAdvice = "to give each member its own folder, add --apart DIR"
-    /// The most conflicting versions listed in one line, besides the kept file.
+    /// The maximum number of conflicting versions listed in one line, besides the winning file.
     private static let namedMax = 9
 
     private var lines: [Line] = []

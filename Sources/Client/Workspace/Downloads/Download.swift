@@ -70,7 +70,8 @@ package final class Download: @unchecked Sendable {
     private let request: FileSelection.Request
     private let purpose: Purpose
     private let destination: Destination
-    /// Whether, before any file was written, the destination was a new name rather than a folder.
+    /// Whether the destination was the copy's new name, not a folder to copy into, before any file
+    /// was written.
     private let isRenaming: Bool
     private let local: LocalMerge
     private var fetched: FetchedResults
@@ -79,12 +80,12 @@ package final class Download: @unchecked Sendable {
         in: destination.path, grid: try? task.spec?.checkedGrid())
     private lazy var sharing = PartSharing(of: task, isApart: destination.isApart, local)
 
-    /// The most parts in a batch, and also the rough limit on the batch's tree entries.
+    /// The maximum number of parts in a batch; `batchEntryCount` roughly limits their tree entries.
     private static let batchCountMax = 2_048
     private static let batchEntryCount: UInt64 = 200_000
-    /// A batch's rough size limit, which bounds the comparing done before any file is written.
+    /// The rough size limit of a batch of parts, which are all compared before any file is written.
     private static let batchSizeBytes: UInt64 = 4 << 30
-    /// The shorter retry limit for the remaining parts, once one part has failed.
+    /// How long requests for the remaining parts are retried, once one part's download has failed.
     private static let laterAbsenceMax: Duration = .seconds(2)
 
     /// Creates a download, which keeps local files edited since the task's submission.
@@ -366,7 +367,7 @@ package final class Download: @unchecked Sendable {
         } else {
             let liveSync = destination.liveSync
             let sizeBytes = try liveSync?.narrow(&options, to: manifest, source, of: task)
-            // While live sync runs, the terminal belongs to the task's program.
+            // Show no progress bar while the task runs: its program is using the terminal.
             if liveSync == nil && purpose != .follow || hasEnded {
                 bar = ProgressBar("downloading", totalBytes: sizeBytes ?? selection.sizeBytes)
             }
@@ -385,7 +386,7 @@ package final class Download: @unchecked Sendable {
         if isRenaming, self.destination.followed != nil, destination.backups == nil,
             !destination.namesCopy
         {
-            // An earlier `--follow` update created the folder, so merge into it without nesting.
+            // An earlier `--follow` update created the folder, so don't nest a copy inside it.
             options.takesContent = true
         }
         if !purpose.isInputs {

@@ -25,7 +25,8 @@ struct FilePrinter {
         guard isShown == true else { throw results.absence }
     }
 
-    /// The only rank or chunk that wrote the file, or else one that has it unchanged.
+    /// The part to print the file from: the only rank or chunk that wrote the file, or else one
+    /// that left it unchanged.
     private func onlyPart(of results: TaskResults) async throws -> ResultPart? {
         if let part = results.parts.first, part.writer == .task { return part }
         if results.retry?.isIncomplete == true { throw ClientExit(1) }
@@ -55,7 +56,8 @@ struct FilePrinter {
         return made ?? kept.values.first
     }
 
-    /// A part's last selected file; `nil` if none is selected, or only one that a retry rewrote.
+    /// The last file in a part that matches the path; `nil` if none does, or if the only match was
+    /// rewritten by a retry.
     private func file(of part: ResultPart) async throws -> (path: TreePath, isMade: Bool)? {
         try await reader.read(part) {
             [path, reader] manifest, source -> (path: TreePath, isMade: Bool)? in

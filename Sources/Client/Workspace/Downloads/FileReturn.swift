@@ -12,7 +12,7 @@ package struct FileReturn: Sendable {
     /// The `--download` patterns, which the node has applied already.
     let patterns: [String]
     var destination: Download.Destination
-    /// Whether signals are caught, which cannot be undone.
+    /// Whether the download installs signal handlers, which stay until the process exits.
     var catchesSignals = true
 
     /// The command that copies all files of a task to a folder.
@@ -37,7 +37,7 @@ package struct FileReturn: Sendable {
         Download(.all(patterns: patterns), of: task, for: .run, into: destination, api)
     }
 
-    /// Copies or mentions the files, and reports all problems on standard error.
+    /// Downloads a task's files or says how to get them, and reports problems on standard error.
     ///
     /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func run(for task: TaskView) async -> Int32? {
@@ -62,7 +62,9 @@ package struct FileReturn: Sendable {
         }
     }
 
-    /// Reports unmatched patterns and folder differences; call it only if no part is missing.
+    /// Reports unmatched `--download` patterns, and how the local folder differs from the task's.
+    ///
+    /// Call it only if no part of the results is missing.
     package func conclude(unmatched patterns: [String]) throws {
         for pattern in patterns {
             Output.notice("--download \(Shell.quoted(pattern)) matched no file in /work")

@@ -3,13 +3,13 @@ package import FileTrees
 
 /// The entries of a tree that are downloaded, found by reading its manifest.
 package struct FileSelection {
-    /// What the user asked for.
+    /// Which files the user asked to download.
     package enum Request: Sendable {
         /// All files; the top-level `.git` and Python bytecode are included only through patterns.
         case all(patterns: [String])
         /// A file, a folder or a glob, as `client cp` takes it.
         case path(String)
-        /// One entry, saved as `name`; with `fills`, only a folder's contents are copied.
+        /// One file or folder, saved as `name`; with `fills`, only a folder's contents are copied.
         case entry(TreePath, name: String, fills: Bool)
 
         /// An empty path means everything.
@@ -18,9 +18,9 @@ package struct FileSelection {
 
     /// The file or folder that is copied.
     private(set) var subpath = TreePath.root
-    /// The name of the symlink to `subpath`, if the user named the link.
+    /// The symlink's name, if the path that the user gave is a symlink to `subpath`.
     private var name: [UInt8]?
-    /// The paths that the user spelled out.
+    /// The literal paths among the `--download` patterns.
     private var namedPaths: [TreePath] = []
     /// Whether a folder's content is copied instead of the folder.
     private var takesContent = false
@@ -48,7 +48,7 @@ package struct FileSelection {
     private var folders: Set<TreePath> = []
     private let includesGit: Bool
     private let omission: PathOmission
-    /// The project's local paths; absolute symlinks below them are resolved within the tree.
+    /// The project root's local paths; absolute symlinks into it are resolved within the tree.
     private let tops: [String]
 
     /// Git's folder, skipped by default because its hooks would let a task run code here.
@@ -120,7 +120,7 @@ package struct FileSelection {
         hasMarks && CheckpointMarks.folder.contains(path) || omitsBytecode && path.isBytecode
     }
 
-    /// Selects the target of `subpath`, or the matches of the glob `rest` below it.
+    /// Selects what `subpath` resolves to through symlinks, or the glob `rest` below that.
     ///
     /// For a dangling symlink, the link itself is selected.
     private mutating func follow(
@@ -146,7 +146,7 @@ package struct FileSelection {
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         isWhole = true
         var parents: [TreePath] = []
-        // Selected files whose journal the current entry may be, as `db-wal` is for `db`.
+        // The selected files that the current entry may be a journal of, as `db-wal` is of `db`.
         var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
             files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }

@@ -14,7 +14,7 @@ package final class LocalComparison: @unchecked Sendable {
     private var latestMarks: TreeView?
     private let noteMerged: () -> Void
 
-    /// The most paths listed in one notice.
+    /// The maximum number of paths listed in one notice.
     private static let shownMax = 10
 
     /// Compares the folder with the results of a task or an array.
@@ -41,7 +41,7 @@ package final class LocalComparison: @unchecked Sendable {
             deletes: spec.delete == true, records: UploadCacheFolder())
     }
 
-    /// Records the files that a rank or chunk deleted, unless they equal the previous part's.
+    /// Records which files a rank or chunk deleted; skips `marks` that equal the previous part's.
     func add(_ marks: OutputMarks, from tree: TreeView?) {
         if tree != latestMarks { comparison.add(marks) }
         latestMarks = tree

@@ -22,13 +22,13 @@ final class LocalMerge {
     }
 
     var conflicts = ConflictLines()
-    /// The files of failed chunks that were taken from a retry instead.
+    /// The files for which a retry's version was chosen over the failed chunk's version.
     var retried = PathTally()
     /// The ranks or array members whose partial files were downloaded.
     var partialParts: [String] = []
     let unsynced = UnsyncedWrites()
     let origins: FileOrigins
-    /// Held while files are written, and whenever a `--follow` update could race for this state.
+    /// The lock for writing files, and for state that a `--follow` update may change concurrently.
     let writing = Mutex(())
     /// How many folders the merge skipped because they only work locally, such as virtualenvs.
     private(set) var untouchedCount = 0
@@ -49,7 +49,7 @@ final class LocalMerge {
     private var untouched: [TreePath: String] = [:]
     private var isBackdated = false
     private var partial: String?
-    /// The command that copies the `.git` that was skipped.
+    /// The suggested command for copying a `.git` folder that the download skipped.
     private var gitCommand: String?
     private var separated: Set<String> = []
     private var untoldSeparated = Examples()
@@ -59,10 +59,11 @@ final class LocalMerge {
     /// Advice for the first symlink that was not followed; shown only once.
     private var linkAdvice: (text: String, isTold: Bool)?
 
-    /// How many skipped folders (see `LocalOnlyFolder`) are listed before a final "more" line.
+    /// How many skipped local-only folders, such as virtual environments, are listed by name.
     private static let untouchedCountMax = 10
 
-    /// Creates the state; files from the same `author` (default: the task) may be overwritten.
+    /// Prepares to merge a task's files; earlier downloads by the same `author`, by default the
+    /// task, may be overwritten.
     init(of task: String, records: UploadCacheFolder?, author: String? = nil) {
         (self.task, self.author) = (task, author ?? task)
         origins = records?.origins(for: task) ?? FileOrigins()
@@ -119,7 +120,7 @@ final class LocalMerge {
             + "folder with --home-path"
     }
 
-    /// Notes the files that the task deleted in its home, which a download never deletes.
+    /// Records the files that the task deleted in its home; a download keeps their local copies.
     func noteDeletions(inHome marks: OutputMarks) {
         deletedInHome.formUnion(
             marks.deleted.filter { TreePath.taskHome.contains($0) && !$0.isJournal })
@@ -282,7 +283,7 @@ extension MergeOptions {
         return time.overflow ? nil : time.partialValue
     }
 
-    /// Sets the output marks and download patterns, and links the merge to the comparison.
+    /// Sets a merge's output marks and `--download` patterns, and reports its files to `local`.
     mutating func heed(_ marks: OutputMarks, patterns: [String]?, _ local: LocalComparison?) {
         self.marks = marks
         downloads = patterns.flatMap { $0.isEmpty ? nil : try? DownloadGlobs($0) }

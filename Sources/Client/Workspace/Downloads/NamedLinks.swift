@@ -8,7 +8,7 @@ import Synchronization
 ///
 /// Each link is remembered for a later `client cp`, until its target changes.
 final class NamedLinks {
-    /// The symlinks typed in this command, which are trusted even if they cannot be saved.
+    /// The symlinks in this command's path arguments; trusted even if recording them on disk fails.
     private static let typed = Mutex<Set<String>>([])
 
     private lazy var keys = NamedLinks.typed.withLock { $0 }.union(Memo.links.lines)

@@ -11,7 +11,7 @@ final class PartReader: @unchecked Sendable {
     /// The manifests of the latest batch of parts.
     private(set) var prefetch: TreePrefetch?
     private var batch: Set<TreeView> = []
-    /// The cached last `OutputMarks`; an array's chunks mostly have the same ones.
+    /// The output marks last read, cached since an array's chunks mostly have the same ones.
     private var latest: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
 
     init(_ api: BlobAPI) { self.api = api }

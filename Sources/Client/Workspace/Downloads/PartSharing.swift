@@ -5,7 +5,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The merge options by which the ranks of a task, or the chunks of an array, share one destination.
+/// Sets the merge options that let a task's ranks, or an array's chunks, download into one folder.
 final class PartSharing {
     private let task: TaskView
     private let isApart: Bool
@@ -21,7 +21,7 @@ final class PartSharing {
         (self.task, self.isApart, self.local) = (task, isApart, local)
     }
 
-    /// Merges into a copy that an earlier part has created, instead of nesting another in it.
+    /// Makes a part merge into the folder that an earlier part created, not into a subfolder of it.
     func join(_ path: String, _ options: inout MergeOptions) throws {
         guard LocalPath(path).linkTarget == nil || LocalPath(path).type != S_IFDIR else {
             throw ClientFailure(
@@ -31,7 +31,8 @@ final class PartSharing {
         options.takesContent = true
     }
 
-    /// Lets a rank or chunk overwrite its own and pre-existing files, but not another part's.
+    /// Lets a rank's or chunk's download overwrite its own files and those that existed before, but
+    /// not the files of another rank or chunk.
     func share(
         _ options: inout MergeOptions, of part: ResultPart, force: Bool,
         in destination: Download.Destination,

@@ -12,7 +12,7 @@ package struct TaskCopy {
     package var force = false
     /// The checkpoint to copy from.
     package var from: String?
-    /// The only attempt, and the only rank, to copy from.
+    /// If set, files are copied only from this attempt, and only from this rank.
     package var attempt, rank: Int?
     /// Whether to copy while the task runs (`--follow`), and to copy its inputs (`--inputs`).
     package var (follows, isInputs) = (false, false)
@@ -29,7 +29,7 @@ package struct TaskCopy {
         (self.name, self.path, self.destination, api) = (name, path, destination, BlobAPI(node))
     }
 
-    /// Copies to where an attached run would have put the files.
+    /// Prepares to copy a task's files to where an attached run would have put them.
     package init(of name: String, path: String, _ node: Connection) async throws {
         let task = try await node.findTask(name)
         let here = LocalPath(".").resolved ?? "/"
@@ -79,7 +79,7 @@ package struct TaskCopy {
         } ?? path
     }
 
-    /// Copies, and tells the user what was kept or left out.
+    /// Copies the files, and reports which local files were kept and what was skipped.
     package func run() async throws {
         let task = try await api.connection.findTask(name)
         if task.spec == nil, let submitter = task.submitter {
@@ -199,6 +199,6 @@ package struct TaskCopy {
 }
 
 extension SpecView {
-    /// The submitter's folder that stands for `/work`.
+    /// The folder on the submitter's machine that corresponds to `/work`.
     package var resultFolder: String? { localPaths?.first ?? localFolder }
 }

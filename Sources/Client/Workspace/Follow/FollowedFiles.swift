@@ -9,7 +9,8 @@ import Synchronization
 /// Only code that holds `local.writing` may call its methods.
 final class FollowedFiles: @unchecked Sendable {
     let local: LocalMerge
-    /// Whether, before the first download, the destination was a new name rather than a folder.
+    /// Whether the destination was the copy's new name, not a folder to copy into, before the first
+    /// download.
     let isRenaming: Bool
     /// Tells a `--follow` download in progress to stop.
     let isHalted = Atomic(false)
@@ -27,10 +28,12 @@ final class FollowedFiles: @unchecked Sendable {
     /// Whether any file from a snapshot has not yet been reconciled with the final results.
     var hasLeftovers: Bool { !interim.openWriters.isEmpty }
 
-    /// Lists the files that were put off until the final download since the last call.
+    /// Lists the files newly deferred to the final download; each is listed only once.
     func takeWithheld() -> String? { interim.takeWithheld() }
 
-    /// Applies a running part's deletions locally; `false` if its final results have arrived.
+    /// Removes the local copies of files that a running rank or chunk has deleted.
+    ///
+    /// It does nothing and returns `false` if the part's final results have already arrived.
     func begin(_ part: ResultPart, _ reader: PartReader) throws -> Bool {
         guard !settled.contains(part.writerKey) else { return false }
         try withdraw(missingFrom: part, reader)
@@ -58,8 +61,9 @@ final class FollowedFiles: @unchecked Sendable {
             options: options)
     }
 
-    /// Withdraws files from earlier snapshots that a part's final results lack, if those are
-    /// complete.
+    /// Marks a part as final, and removes files downloaded earlier that its final results lack.
+    ///
+    /// It removes nothing if the final results are incomplete.
     func settle(_ part: ResultPart, _ reader: PartReader) throws {
         settled.insert(part.writerKey)
         guard part.files != nil || part.hasExited, part.loss == nil, part.unstored == nil,

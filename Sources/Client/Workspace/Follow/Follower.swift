@@ -19,7 +19,9 @@ package struct Follower: Sendable {
     private static let batchCount = 256
     private static let signalPause: Duration = .milliseconds(100)
 
-    /// Follows a file, a folder or a glob, or with an empty `path` all outputs; `destination` keeps the state.
+    /// Prepares to follow the file, folder or glob in `path`, or all outputs if `path` is empty.
+    ///
+    /// It stores the state of `--follow` in `destination`.
     init(
         _ path: String, patterns: [String] = [], of task: TaskView, takesEnded: Bool,
         into destination: inout Download.Destination, _ api: BlobAPI

@@ -16,14 +16,15 @@ struct RunningWriters: Sendable {
     /// How many of the cluster's running attempts are searched for an array's chunks.
     private static let listedMax = 10_000
 
-    /// `path` is a file, a folder or a glob; empty for all outputs.
+    /// Prepares to snapshot the file, folder or glob in `path`, or all outputs if it is empty.
     init(of task: TaskView, path: String, _ connection: Connection) throws {
         (self.task, self.connection) = (task, connection)
         start = path.isEmpty ? nil : "\(DownloadGlobs.literalStart(of: try TreePath(path)))"
     }
 
-    /// Snapshots each running task, rank or chunk; a part without files is empty, unless `loss` is
-    /// set.
+    /// Snapshots each running task, rank or chunk.
+    ///
+    /// A returned part without files has no outputs yet, unless its `loss` gives another reason.
     func parts() async throws -> [ResultPart] {
         var writers = (task.ranks?.map { ResultPart.Writer.rank($0.rank) } ?? [.task])
             .filter(task.isRunning)[...]

@@ -12,7 +12,7 @@ struct CachedModel: Sendable {
     /// The names by which code refers to the model, most qualified first.
     let names: [String]
 
-    /// The entries of all known caches.
+    /// All models in the known model caches on this machine.
     static func all(_ shell: [String: String]) -> [CachedModel] {
         KnownTools.modelStores.flatMap { store in
             let moved = store.variables.lazy.compactMap { name, rest in

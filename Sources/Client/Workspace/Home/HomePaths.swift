@@ -11,7 +11,7 @@ struct HomePath: Hashable, Sendable {
     /// The local path with symlinks resolved; it need not exist yet.
     let real: String
 
-    /// The corresponding path in the task's input and output trees.
+    /// Where this home-folder path is in the task's input and output trees.
     var place: TreePath? { Self.place(of: name) }
 
     static func place(of name: String) -> TreePath? {
@@ -23,7 +23,7 @@ struct HomePath: Hashable, Sendable {
 
 /// Finds the home-folder paths in a project's command, which are uploaded and copied back.
 struct HomePaths: Sendable {
-    /// The paths, none of which lies in another.
+    /// All selected home-folder paths; none is inside another.
     private(set) var all: [HomePath] = []
     /// The paths that already exist locally, and are therefore uploaded.
     private(set) var sent: [HomePath] = []
@@ -31,16 +31,18 @@ struct HomePaths: Sendable {
     /// The arguments with placeholders that were expanded into one path per array member.
     var patterns: [String] = []
 
-    /// Folders never sent: `.cache`, which the node provides, and the client's logins and records.
+    /// The home subfolders that are never sent: `.cache`, which the node provides, and the folders
+    /// with the client's logins and records.
     private static let ownFolders = [".cache", ".config/magpie", ".local/state/magpie"]
     /// Characters that start a placeholder, glob or variable, which is expanded only at run time.
     private static let openCharacters: Set<Character> = ["{", "*", "?", "[", "$"]
 
     init() {}
 
-    /// Selects the home paths in `words` and `named`; only `named` may contain hidden components.
+    /// Selects the home-folder paths among a command's `words` and the explicitly `named` paths.
     ///
-    /// Paths that overlap `taken`, which the task gets in another way, are skipped.
+    /// Only `named` paths may have hidden components. Paths that overlap `taken`, which the task
+    /// gets in another way, are skipped.
     ///
     /// - Throws: `ClientFailure` if there are too many paths.
     init(
@@ -109,7 +111,7 @@ struct HomePaths: Sendable {
         let project = visible.project
         var text = VisiblePaths.path(in: word)
         if text.hasPrefix("../") {
-            // The current folder is a real path, so leading `..` can be resolved by name.
+            // The current folder's path has no symlinks, so leading `..` can be resolved lexically.
             let names = LocalPath(text).names
             let rest = names.drop { $0 == ".." }
             text =
@@ -123,7 +125,8 @@ struct HomePaths: Sendable {
             exists || !$0.contains(where: openCharacters.contains)
         }
         let typed = ([home.real] + names).joined(separator: "/")
-        // Also reject false matches: the project's path split at a space, and lists like `a:/b`.
+        // Reject paths that must not be sent, and words that only look like home paths: the
+        // project's path cut at a space, and lists like `a:/b`.
         guard !names.isEmpty,
             !names.contains(where: { allowsDots ? $0 == ".." : $0.hasPrefix(".") }),
             !ownFolders.contains(where: {

@@ -14,13 +14,13 @@ struct HomePlan: Sendable {
     private let project: Project
     private let words: [String]
 
-    /// The largest array whose paths are expanded per member; beyond it, the enclosing folder is
-    /// used.
+    /// The largest array for which paths with placeholders are expanded for each member; a larger
+    /// one uses the paths' enclosing folder.
     private static let memberCountMax = 200
-    /// The most cached models that are uploaded because their names are mentioned.
+    /// The maximum number of cached models uploaded because the command or code mentions them.
     private static let modelCountMax = 24
 
-    /// `words` are the command's possible paths, and the values of its options.
+    /// Plans a task's home; `words` are the command's path-like arguments and option values.
     init(of project: Project, in home: UserHome, words: [String]) {
         (self.project, self.home, self.words) = (project, home, words)
     }

@@ -10,7 +10,7 @@ import OperatingSystem
 /// Only this record lets a download write outside the project; a task's spec comes from the
 /// cluster, and is not trusted.
 package struct HomeRecords {
-    /// The most submissions that are remembered; the least recently used go first.
+    /// The maximum number of submissions on record; the least recently used are removed first.
     static let countMax = 10_000
 
     private let folder: String
@@ -36,7 +36,7 @@ package struct HomeRecords {
         return []
     }
 
-    /// Records the paths of a submission; returns whether that has worked.
+    /// Records a submission's home-folder paths; returns whether they were saved.
     @discardableResult
     func record(_ paths: [HomePath], for id: String) -> Bool {
         guard let file = file(of: id), !paths.isEmpty else { return true }
@@ -63,7 +63,7 @@ package struct HomeRecords {
         let file = "\(folder)/caches/\(project.key(for: "cache"))"
         let known = Files.text(file).flatMap { UInt32($0) } ?? 0
         guard isCleared else { return known }
-        // Use the current time, to also exceed the numbers chosen on the user's other machines.
+        // Use the current time, to also exceed the generations set on the user's other machines.
         let next = max(UInt32(clamping: UInt64(known) + 1), UInt32(clamping: time(nil)))
         try? Files.makeDirectory("\(folder)/caches")
         try? Files.write(text: "\(next)", to: file)

@@ -15,7 +15,7 @@ struct HomeTargets: Sendable {
     struct Found {
         /// The recorded home paths that occur in the tree, unless a symlink now redirects them.
         var paths: [HomePath] = []
-        /// The first file that is outside all usable recorded paths, written with `~`.
+        /// The first file from the task's home outside the allowed paths, written with `~`.
         var stranded: String?
     }
 

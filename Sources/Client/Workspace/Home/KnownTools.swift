@@ -15,19 +15,20 @@ enum KnownTools {
         let names: @Sendable (String) -> [String]
     }
 
-    /// A shim program that starts the real program from the shim's own toolchain folders.
+    /// A shim, such as rustup, that starts the real program from its own toolchain folders.
     struct Launcher {
         /// The launcher's file name, after resolving symlinks.
         let program: String
-        /// For each folder: the variable that relocates it, its default in the home, and what to
-        /// upload.
+        /// The tool's folders: each one's environment variable, default path in the home, and
+        /// entries to upload.
         ///
         /// Credentials, such as `credentials.toml`, are not uploaded.
         let folders: [(variable: String, usual: String, entries: [String])]
     }
 
     static let modelStores = [
-        // Entries are `models--ORG--NAME`. Match NAME alone too: libraries add a default ORG.
+        // Hugging Face caches models as `models--ORG--NAME`. Match NAME alone too, since libraries
+        // add a default ORG.
         ModelStore(
             usual: "huggingface/hub",
             variables: [
@@ -39,14 +40,14 @@ enum KnownTools {
             guard ["models", "datasets"].contains(fields.first), fields.count > 1 else { return [] }
             return [fields.dropFirst().joined(separator: "/"), fields[fields.count - 1]]
         },
-        // Entries are named like `resnet18-f37072fd.pth`.
+        // PyTorch Hub's cached models have names like `resnet18-f37072fd.pth`.
         ModelStore(
             usual: "torch/hub/checkpoints",
             variables: ["TORCH_HOME": "hub/checkpoints", "XDG_CACHE_HOME": "torch/hub/checkpoints"]
         ) { entry in
             [entry, String(entry.prefix { $0 != "-" && $0 != "." })]
         },
-        // Entries are named `OWNER_REPOSITORY_BRANCH`.
+        // PyTorch Hub's cached repositories are named `OWNER_REPOSITORY_BRANCH`.
         ModelStore(
             usual: "torch/hub", variables: ["TORCH_HOME": "hub", "XDG_CACHE_HOME": "torch/hub"]
         ) { entry in

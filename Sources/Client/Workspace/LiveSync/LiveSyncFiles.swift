@@ -16,14 +16,14 @@ final class LiveSyncFiles: @unchecked Sendable {
     private let records: UploadCacheFolder?
     /// The newest checkpoint downloaded so far.
     private var merged: CheckpointView?
-    /// The token of the latest attempt whose start is known.
+    /// The fencing token of the latest attempt that is known to have started.
     private var attempt: String?
     private var isFailing = false
     private var toldAttempts: Set<Int?> = []
     /// The conflicts already reported, at most one per file.
     private var conflicts: Set<MergeConflict> = []
 
-    /// `inputs` is the tree that was uploaded from `folder`.
+    /// Creates the state of live sync; `inputs` is the tree that was uploaded from `folder`.
     ///
     /// `patterns` come from `--download`, and `namedFolders` from `--checkpoint`.
     init(
@@ -62,7 +62,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         history = MergeHistory()
     }
 
-    /// Records a merged checkpoint, and names the files that its attempt left unfinished; blocks.
+    /// Records a checkpoint as merged, and warns of files that its attempt left unfinished; blocks.
     func noteMerged(
         _ checkpoint: CheckpointView, of view: TaskView, _ manifest: TreeManifest,
         _ source: BlobDownloader
@@ -85,7 +85,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         _ options: inout MergeOptions, to manifest: TreeManifest, _ source: BlobDownloader,
         of view: TaskView
     ) throws -> UInt64 {
-        // Outputs need no filter: the node applied the patterns, and added link targets.
+        // Don't filter final outputs: the node has applied the patterns, and added symlink targets.
         let isOutputs = try view.outputs?.files?.tree().digest == manifest.tree.digest
         let globs = isOutputs || patterns.isEmpty ? nil : try DownloadGlobs(patterns)
         let (isExcluded, isBackdated) = (options.isExcluded, options.editNanoseconds != nil)
@@ -105,7 +105,7 @@ final class LiveSyncFiles: @unchecked Sendable {
         return changes.sizeBytes
     }
 
-    /// Whether a conflict is new; every save of the file repeats it.
+    /// Records a conflict and returns whether it is new; it recurs at each save of the file.
     func isNews(_ conflict: MergeConflict) -> Bool { conflicts.insert(conflict).inserted }
 
     /// For each synced file that the task deleted, restores the uploaded version or removes it;
@@ -130,7 +130,8 @@ final class LiveSyncFiles: @unchecked Sendable {
         }
     }
 
-    /// Restores the uploaded version of each path that has one; returns them and their folders.
+    /// Restores the uploaded versions of `paths`, if any; returns the restored files and their
+    /// folders.
     private func restoreSent(
         among paths: Set<TreePath>, _ options: MergeOptions, _ reader: PartReader
     ) throws -> Set<TreePath> {

@@ -30,7 +30,7 @@ extension TaskView {
         }
     }
 
-    /// Where an attempt began, worded for live sync where that applies.
+    /// Says which checkpoint or live-synced files an attempt started from.
     package func startText(_ began: AttemptStartView) -> String {
         hasOnlyLiveSync ? LiveSyncText.start(began) : CheckpointText.start(began)
     }

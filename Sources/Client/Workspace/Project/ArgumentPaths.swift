@@ -3,7 +3,7 @@ import ControlAPI
 import FileTrees
 import Glibc
 
-/// Warns of paths in a project's command that the task will not see or return, and suggests fixes.
+/// Warns of paths in a command that the task cannot read or send back, and suggests fixes.
 struct ArgumentPaths: Sendable {
     let visible: VisiblePaths
     let plan: UploadPlan
@@ -18,7 +18,7 @@ struct ArgumentPaths: Sendable {
     var hasParents = false
 
     private static let shownMax = 3
-    /// The most possible paths in a command that are checked.
+    /// The maximum number of a command's path-like words that are checked.
     private static let partCountMax = 10_000
 
     /// The possible paths in a command: arguments, option values, and words of inline scripts.
@@ -85,7 +85,7 @@ struct ArgumentPaths: Sendable {
             options.append(option)
             if cure.spelling != path { typed = nil }
         }
-        // Skip lists, and paths in /tmp, which the task may use as scratch space.
+        // Skip colon-separated lists, and paths in /tmp, which the task may use as scratch space.
         for path in values.prefix(Self.partCountMax).map(VisiblePaths.path)
         where !path.contains(":") && (!path.lies(in: "/tmp") || home.map(path.lies) == true) {
             guard let cure = cure(forOutside: path) else { continue }
@@ -147,7 +147,8 @@ struct ArgumentPaths: Sendable {
         return (loss + "to send it, write only its name, and add: \(option)", option, "./\(name)")
     }
 
-    /// Warns of an output path in an installed folder in the home, which is never copied back.
+    /// Warns if an output path is inside an installed folder in the user's home, since such a
+    /// folder is never copied back.
     private func cure(forInstalled path: String) -> Cure? {
         guard userHome?.name(of: path)?.contains("{") == false, path.isAbsolutePath,
             LocalPath(path).type == nil,

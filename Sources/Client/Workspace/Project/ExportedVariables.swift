@@ -25,7 +25,7 @@ struct ExportedVariables: Sendable {
     private let shell: [String: String]
 
     private static let valueSizeBytesMax = 32 << 10
-    /// The causes of withholding for which the warning suggests `--env`.
+    /// The reasons for withholding a variable for which the warning suggests `--env`.
     private static let sendable: [Cause] = [.secret, .hardware, .network, .function, .image]
     private static let shownMax = 8
     /// Login, desktop and version-manager variables, and those that `ShellVariables` sets.
@@ -64,7 +64,8 @@ struct ExportedVariables: Sendable {
             }
         }
         guard !hasOwnRoot, !names.contains("PATH"), let path = shell["PATH"] else { return }
-        // Translate PATH: the node searches it before linking the local path to /work.
+        // Rewrite PATH's project folders to /work: the node searches PATH before it links the
+        // project's local path to /work.
         let kept = path.fields(separatedBy: ":").filter { visible.missing($0) == nil }
             .map { $0.isAbsolutePath ? visible.project.place(of: $0) : $0 }
         settings.append(
@@ -80,7 +81,7 @@ struct ExportedVariables: Sendable {
         let local = settings.compactMap(\.keyAndValue).filter { setting in
             ["://localhost", "://127."].contains { setting.value.contains($0) }
         }.map(\.key)
-        // Two bytes of hash detect most changed values, and leak no secret.
+        // Two bytes of a value's hash are enough to detect most changes, and leak no secret.
         func key(_ name: String) -> String {
             project.key(for: name) + project.key(for: shell[name] ?? "").prefix(4)
         }

@@ -112,7 +112,7 @@ package struct Project: Sendable {
         try preview(&spec, &files)
     }
 
-    /// Applies the project's defaults to a dry run, in which outside paths need no confirmation.
+    /// Applies the project's defaults for a dry run, without confirming paths outside the project.
     package func preview(_ spec: inout SpecView, _ files: inout FileOptions) throws {
         (files.here, files.project) = (true, self)
         let data = try DataPaths.resolve(
@@ -120,7 +120,8 @@ package struct Project: Sendable {
         try file.fill(&spec)
         spec.data = data.nonEmpty
         if folder != top, spec.workdir == nil { spec.workdir = place(of: ".") }
-        // `{}` is not replaced in words with spaces, so turn "$PWD/{}" into "/work/{}".
+        // `{}` is not expanded in arguments with spaces, so if the project's path has any, rewrite
+        // "$PWD/{}" as "/work/{}".
         if top.contains(where: \.isWhitespace) {
             spec.command = spec.command.map {
                 $0.contains(ArrayEntries.placeholder)
@@ -135,7 +136,7 @@ package struct Project: Sendable {
 
     // MARK: Confirmations
 
-    /// The paths in `magpie.toml` outside the project that the user has yet to confirm here.
+    /// The paths outside the project that `magpie.toml` lists, but the user has not yet approved.
     package var unconfirmedPaths: [String] {
         let local = (file.installed + file.uploads.map(\.path)).map { LocalPath($0).destination }
         let paths = local.filter { !$0.lies(in: top) } + (file.options["volume"] ?? [])
@@ -143,7 +144,7 @@ package struct Project: Sendable {
         return paths.filter { !known.contains(key(for: $0)) }
     }
 
-    /// Records `unconfirmedPaths` as confirmed.
+    /// Records that the user has agreed to upload the listed paths outside the project.
     package func confirm() throws {
         guard Memo.confirmations.write(Memo.confirmations.lines + unconfirmedPaths.map(key)) else {
             throw ClientFailure(

@@ -14,7 +14,7 @@ package struct ProjectFile: Sendable {
     package private(set) var options: [String: [String]] = [:]
     /// The items of `env`: `NAME` or `NAME=VALUE`.
     package private(set) var variables: [String] = []
-    /// The absolute paths in the `with` key.
+    /// The absolute paths of the installed folders in the `with` key of `magpie.toml`.
     private(set) var installed: [String] = []
     private(set) var uploads: [PackSource] = []
 
@@ -26,7 +26,7 @@ package struct ProjectFile: Sendable {
 
     init() {}
 
-    /// Reads the file of the project at `top`.
+    /// Reads the `magpie.toml` of the project whose root is `top`.
     init(at path: String, in top: String) throws {
         do {
             guard LocalPath(path).type == S_IFREG else { throw TextFile.Failure.notText }
@@ -42,7 +42,7 @@ package struct ProjectFile: Sendable {
         }
     }
 
-    /// The absolute paths that are sent besides the project.
+    /// The absolute paths of the installed folders and uploads that are sent besides the project.
     package var paths: [String] { installed + uploads.map(\.path) }
 
     func fill(_ spec: inout SpecView) throws {

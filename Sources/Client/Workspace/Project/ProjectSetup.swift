@@ -12,7 +12,7 @@ package struct ProjectSetup {
         /// Whether `magpie.toml` exists.
         let exists: Bool
         let options: [String: [String]]
-        /// The absolute paths that are sent besides the folder, and those excluded from it.
+        /// The absolute paths of extra uploads, and of the project's excluded files.
         let sources, excluded: [String]
     }
 
@@ -30,7 +30,8 @@ package struct ProjectSetup {
         (project, isNew) = (try found ?? Project(), found == nil)
     }
 
-    /// Writes `magpie.toml` with defaults for these nodes, and excludes `trackers`.
+    /// Writes `magpie.toml` with defaults for these nodes, and excludes experiment trackers'
+    /// folders.
     package func create(for nodes: [NodeView]) throws {
         let workers = nodes.filter { $0.state.isMember && $0.outbound != nil }
         func line(_ text: String, if isWanted: Bool) -> String { isWanted ? text : "# \(text)" }
@@ -76,7 +77,7 @@ package struct ProjectSetup {
     /// Describes the project for people.
     package func lines() async throws -> [String] {
         let plan = try await plan()
-        // Mark the variables as reported, so runs do not repeat them.
+        // Mark the warnings about variables as shown, so that later runs do not repeat them.
         _ = plan.variables?.notices(in: project) { _ in false }
         let defaults = project.file.options.sorted { $0.key < $1.key }.flatMap { key, values in
             values.flatMap { ["--\(key)", $0] }.nonEmpty ?? ["--\(key)"]

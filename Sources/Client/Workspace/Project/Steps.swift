@@ -19,17 +19,18 @@ package struct Steps {
     /// What to tell the user.
     package private(set) var notices: [String] = []
 
-    /// The most indirect ancestors that are looked up, in addition to the direct parents.
+    /// The maximum number of ancestor tasks to look up, besides the direct parents.
     private static let ancestorsMax = 64
-    /// The most direct parents that are looked up; the rest are awaited, but pass on no files.
+    /// The maximum number of parents to look up; the task waits for any others, but gets no files
+    /// from them.
     private static let parentsMax = 1_024
-    /// The most ignored paths taken singly from a downloaded ancestor; beyond it, all files are
-    /// taken.
+    /// The maximum number of ignored paths that a task inherits individually from an already
+    /// downloaded ancestor; with more, it inherits all of the ancestor's files.
     private static let missedPathsMax = 16
-    /// The most chunks that an ancestor array may have for its files to be checked for local edits.
+    /// The size, in chunks, of the largest ancestor array whose files are checked for local edits.
     private static let comparedChunksMax = 1_000
 
-    /// Creates the resolver, without contacting the node.
+    /// Prepares to find the files that a task inherits from its parents; sends no request.
     package init(in project: Project, beside plan: UploadPlan, _ api: BlobAPI) {
         (self.project, self.plan, self.api) = (project, plan, api)
     }
@@ -48,8 +49,8 @@ package struct Steps {
         var implied = try await ancestry(of: named).filter { wanted in
             !explicit.contains { $0.task == wanted.task && ($0.upload == "" || $0 == wanted) }
         }
-        // Skip ancestors that are already downloaded, unless an older one is not: its files would
-        // overwrite theirs in the task.
+        // Skip the ancestor tasks whose files are already downloaded, but only up to the first that
+        // is not: its files would overwrite those of later ancestors in the new task.
         let oldest = (implied + explicit).map(\.task).filter { !isMerged($0) }.min()
         let fetched = implied.filter { step in oldest.map { step.task < $0 } ?? true }
         implied = implied.dropFirst(fetched.count).filter { hasFiles($0.task) }
@@ -115,7 +116,9 @@ package struct Steps {
             .sorted { ($0.task, $0.upload ?? "") < ($1.task, $1.upload ?? "") }
     }
 
-    /// The `--upload-from` dependencies, plus one for all files of each other parent that must
+    /// The dependencies that supply a task's input files.
+    ///
+    /// These are the `--upload-from` ones, and one with all files for each other parent that must
     /// succeed.
     private static func uploads(for dependencies: [DependencyView]) -> [DependencyView] {
         let uploading = Set(dependencies.filter { $0.upload != nil }.map(\.task))
@@ -154,10 +157,10 @@ package struct Steps {
         (known[id] ?? nil)?.name.map { "\($0) (\(id.suffix(12)))" } ?? "task \(id.suffix(12))"
     }
 
-    /// Dependencies that supply downloaded ancestors' files which the upload omits, such as ignored
-    /// ones.
+    /// Returns dependencies for the ancestor tasks' files that were downloaded but are not uploaded
+    /// again, such as ignored files.
     ///
-    /// Also adds a notice about files that another run has since overwritten.
+    /// It also adds a notice about files that another run has since overwritten.
     private mutating func missedParts(of fetched: [DependencyView], before later: [DependencyView])
         async -> [DependencyView]
     {
@@ -171,7 +174,7 @@ package struct Steps {
             for (path, made) in await written(by: step).sorted(by: { $0.key < $1.key })
             where seen.insert(path).inserted {
                 guard let time = origins.downloadTime(of: path, in: project.top) else { continue }
-                // Downloads never raise an mtime, so a later one means another run's file.
+                // Downloads never raise an mtime, so a newer file must come from another run.
                 if time > made { others.append(path) } else { own.append(path) }
             }
             let unsent = plan.unsentTops(of: own)
@@ -223,7 +226,7 @@ package struct Steps {
         return writtenFiles[upload] ?? [:]
     }
 
-    /// Warns of local edits, made since an ancestor was submitted, that its outputs will override.
+    /// Warns if an ancestor task's outputs will override local edits made since its submission.
     private mutating func noteHiddenEdits(by upload: DependencyView) async {
         guard let task = known[upload.task] ?? nil,
             let since = MergeOptions.submissionTime(of: task.id)

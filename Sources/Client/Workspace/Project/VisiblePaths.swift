@@ -6,9 +6,9 @@ import Model
 struct VisiblePaths: Sendable {
     let project: Project
     private let software: SoftwarePlan?
-    /// The task's own folders and mounts.
+    /// The paths that exist in the task: its own folders and its mounts.
     private var provided: [String]
-    /// For a task with an image, the user's home: paths outside it are assumed to be in the image.
+    /// The user's home if the task has an image, which is assumed to provide all other paths.
     private let onlyBelow: String?
 
     init(

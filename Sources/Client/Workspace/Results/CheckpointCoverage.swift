@@ -10,7 +10,7 @@ import Model
 struct CheckpointCoverage {
     private let folders: [TreePath]
     private var saved: Set<TreePath> = []
-    /// The folders with ignored files: outputs that the checkpoint lacks.
+    /// The folders that contain output files which were ignored, and so are not in the checkpoint.
     private var ignoring: Set<ArraySlice<UInt8>> = []
 
     /// Computes the coverage; blocks to read the trees, which only `--checkpoint .` needs.

@@ -4,7 +4,9 @@ package import Model
 
 /// Formats messages about checkpoints.
 package enum CheckpointText {
-    /// A checkpoint's time, as in `2027-01-31 22:00:00 (3m ago)`; the age prefers the node's clock.
+    /// Formats a checkpoint's time, as in `2027-01-31 22:00:00 (3m ago)`.
+    ///
+    /// It uses the age that the node reported, if there is one.
     package static func time(of checkpoint: CheckpointView, now: WallTime) -> String {
         let time = WallTime(api: checkpoint.time) ?? now
         let age = checkpoint.ageSeconds.map { .seconds(min(max($0, 0), 1e9)) } ?? (now - time)

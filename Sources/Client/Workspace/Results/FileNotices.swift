@@ -42,7 +42,7 @@ package struct FileNotices {
 }
 
 extension TaskView {
-    /// One remark per cause; "no results" is omitted if another rank has results.
+    /// The task's remarks, one per cause; "no results" is omitted if any rank has results.
     package var remarks: [RemarkView] {
         guard let ranks else { return outputs?.remarks ?? [] }
         let isEmpty = { (remark: RemarkView) in remark.cause == OutputRemark.Cause.noResult.rawValue
@@ -66,7 +66,7 @@ extension TaskView {
 }
 
 extension RemarkView {
-    /// Whether an attached run prints the remark; false if its download reports the same.
+    /// Whether an attached run prints the remark; false if the download reports that problem.
     fileprivate func isNews(hasFiles: Bool) -> Bool {
         switch OutputRemark.Cause(rawValue: cause) {
         case .deletedInputs: false

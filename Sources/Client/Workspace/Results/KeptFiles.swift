@@ -48,7 +48,7 @@ extension TaskView {
         results?.unreported?.abridged
     }
 
-    /// A notice that `unreportedNodes` may have files, with the command to get them later.
+    /// A notice that an ended task may have left files on unreachable nodes, and how to get them.
     package var unreportedText: String? {
         unreportedNodes.map {
             "task \(id) may have left files on \($0), out of reach when it ended; to get them "
@@ -62,7 +62,8 @@ extension TaskView {
         if let kept = outputs?.kept {
             return "; they \(kept.whereabouts)" + (kept.isThere ? hint : "")
         }
-        // Older nodes don't report kept folders, so guess; a task that filled the disk has none.
+        // Older nodes don't report kept folders, so guess from the task's state whether there is
+        // one; a task that filled the disk has none.
         return state == .complete || array != nil && results?.isAwaited == true ? hint : ""
     }
 }
@@ -81,7 +82,7 @@ extension OutputsView {
     /// Says that the files were not stored, and why.
     var unstoredCause: String { "they were not stored" + (error.map { ": \($0)" } ?? "") }
 
-    /// `unstoredCause`, plus where the files are and the command that gets them.
+    /// A message that says why the files were not stored, where they are, and how to get them.
     func unstoredText(command: String) -> String {
         guard let kept else { return unstoredCause }
         return "\(unstoredCause); they \(kept.whereabouts)"

@@ -20,7 +20,8 @@ package struct ResultPart: Sendable {
     /// Why the part's files are unavailable.
     var loss: String?
     var omission = PathOmission()
-    /// The outputs, if their node has not stored them; `files` is then a snapshot of its folder.
+    /// The status of outputs that their node has not stored; `files` is then a snapshot of the kept
+    /// folder.
     var unstored: OutputsView?
     /// The trees of retries, whose files replace this part's.
     var replacedBy: [BlobDigest] = []
@@ -35,7 +36,7 @@ package struct ResultPart: Sendable {
     /// Whether the program ran until it exited, so that having no files means it wrote none.
     var hasExited = false
 
-    /// Identifies the part across retries: its rank, its chunk's first index, or else 0.
+    /// Identifies the part across retries: its rank, its chunk's first array index, or else 0.
     var writerKey: Int { share.flatMap { Int($0.indices.prefix(while: \.isNumber)) } ?? 0 }
 
     /// The part's name in messages, such as `rank 2`, `member 7` or `members 1-100`.
@@ -47,7 +48,7 @@ package struct ResultPart: Sendable {
         }
     }
 
-    /// The rank's or chunk's number, and the indices used to name conflicting files.
+    /// The rank's or chunk's number, and the rank or array indices that label conflicting files.
     var share: (number: Int, indices: String)? {
         switch writer {
         case .task: nil
@@ -56,7 +57,7 @@ package struct ResultPart: Sendable {
         }
     }
 
-    /// The digest by which the cluster knows the result; `nil` for an excerpt.
+    /// The digest by which the cluster knows the result; `nil` if this part is only a subset of it.
     var resultDigest: BlobDigest? {
         guard !isExcerpt else { return nil }
         return unstored?.kept.flatMap { BlobDigest($0.name) } ?? (try? files?.tree().digest)
@@ -127,7 +128,7 @@ extension TaskView {
 }
 
 extension [ResultPart] {
-    /// The size of all trees; `nil` if there is none.
+    /// The total size and entry count of the parts' trees; `nil` if no part has a tree.
     package var total: TreeView? {
         guard let trees = compactMap(\.files).nonEmpty else { return nil }
         return TreeView(
@@ -135,7 +136,7 @@ extension [ResultPart] {
             entries: trees.reduce(0) { $0 &+ $1.entries })
     }
 
-    /// Sentences about the parts that are missing.
+    /// Messages that describe the missing parts of a task's results.
     package var losses: [String] {
         var missing = MissingParts()
         let lines = compactMap { part in part.loss.flatMap { missing.add(part, $0) } }

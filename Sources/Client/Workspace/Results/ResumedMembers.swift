@@ -10,15 +10,15 @@ package struct ResumedMembers {
     private var count = 0
     private var mayHaveCheckpoints = true
 
-    /// The most array members that are listed individually; the rest are only counted.
+    /// The maximum number of array members listed individually; the rest are only counted.
     private static let shownMax = 3
 
-    /// Creates a finder for the array, with no findings yet.
+    /// Prepares to find the array's members whose outputs lack files.
     package init(of array: TaskView, _ api: BlobAPI) {
         (self.array, self.api) = (array, api)
     }
 
-    /// Checks members that have just ended, while their earlier attempts are still on record.
+    /// Checks newly ended array members for missing files, before their attempts are forgotten.
     package mutating func note(_ chunks: [ChunkView]) async {
         for chunk in chunks where chunk.attempt != nil && mayHaveCheckpoints {
             let id = "\(array.id)_\(chunk.indices)"
@@ -30,7 +30,7 @@ package struct ResumedMembers {
         }
     }
 
-    /// Prints what was found.
+    /// Prints the array members whose outputs lack files from an earlier attempt.
     package func report() {
         for line in lines { Output.error(line) }
         guard count > Self.shownMax else { return }

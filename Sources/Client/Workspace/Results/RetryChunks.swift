@@ -5,12 +5,13 @@ import Model
 
 /// The chunks that hold a retried array's outputs: the earlier arrays' chunks, then the retry's.
 struct RetryChunks: Sendable {
-    /// The chunks that have files or have lost them, in the order in which they are merged.
+    /// The chunks that wrote files, even if those are now lost, in merge order.
     private(set) var chunks: [ChunkView] = []
-    /// Whether an earlier array is no longer kept.
+    /// Whether an earlier array in the chain of retries is no longer stored.
     private(set) var isIncomplete = false
 
-    /// Reads the retry's chunks, and earlier arrays' chunks that have a complete member.
+    /// Reads a retried array's chunks, plus each chunk of the earlier arrays in which a member
+    /// completed.
     ///
     /// Prints a notice for each earlier array that is gone.
     init(_ retry: TaskView, _ connection: Connection) async throws {

@@ -16,7 +16,7 @@ package struct StoppedAttempts: Sendable {
         /// The attempt from which `client cp` can get the files; `nil` if they are gone.
         package var attempt: Int?
 
-        /// Describes a finding.
+        /// Creates a report of files that are missing from a task's outputs.
         package init(text: String, attempt: Int? = nil) {
             (self.text, self.attempt) = (text, attempt)
         }
@@ -38,7 +38,7 @@ package struct StoppedAttempts: Sendable {
     /// The timeout for comparing trees; after it, findings omit the file names.
     let waitMax: Duration
 
-    /// Creates a finder; `task` must include the outputs of all its attempts.
+    /// Prepares to find files missing from the outputs; `task` must include all attempts' outputs.
     package init(
         api: BlobAPI, task: TaskView, path: TreePath = .root, waitMax: Duration = .seconds(20)
     ) { (self.api, self.task, self.path, self.waitMax) = (api, task, path, waitMax) }
@@ -107,7 +107,7 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// Findings for attempts that were resumed, and whose files outside the checkpoint are lost.
+    /// Findings for earlier attempts whose files outside the checkpoint are no longer stored.
     private var losses: [Finding] {
         guard path.isRoot else { return [] }
         var findings: [Finding] = []

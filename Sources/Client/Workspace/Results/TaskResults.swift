@@ -23,7 +23,7 @@ struct TaskResults {
     private(set) var task: TaskView
     /// The parts in the order in which they are merged; empty for an array.
     private(set) var parts: [ResultPart] = []
-    /// All chunks of a retry and of the arrays before it; `nil` for any other task.
+    /// For a retried array, its chunks and those of the arrays that it retries; otherwise `nil`.
     private(set) var retry: RetryChunks?
 
     private let choice: Choice
@@ -203,7 +203,8 @@ struct TaskResults {
         return "was lost before its files were stored; run it again"
     }
 
-    /// If the checkpoint merges all ranks' files, takes its folders only from the merged tree.
+    /// If all ranks' files are merged into one checkpoint, reads the checkpoint folders only from
+    /// it.
     ///
     /// A rank's own folder may have stale or half-written files. Once the task has ended, rank 0's
     /// outputs contain the merged folder.

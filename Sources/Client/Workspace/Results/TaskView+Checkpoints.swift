@@ -42,7 +42,7 @@ extension TaskView {
         return checkpointFolders.contains { $0.contains(path) } ? checkpoint : nil
     }
 
-    /// The checkpoint that `--from` names.
+    /// The checkpoint with the name given to `--from`.
     package func checkpoint(named name: String, _ connection: Connection) throws(ClientFailure)
         -> CheckpointView
     {

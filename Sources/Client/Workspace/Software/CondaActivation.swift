@@ -9,7 +9,7 @@ import OperatingSystem
 /// from the user's session leaks into the task.
 struct CondaActivation {
     private(set) var variables: [String: String]
-    /// The directories that the scripts add to `PATH`.
+    /// The directories that conda's activation scripts add to `PATH`.
     private(set) var searchPath: [String] = []
 
     /// Prints the environment before and after activation; an empty entry ends each list.

@@ -15,8 +15,10 @@ struct HomeSoftware {
     /// The user's `matplotlibrc`.
     private(set) var plotSettings: String?
 
-    /// Where `matplotlibrc` is mounted; matplotlib rejects a read-only config folder, which sent
-    /// folders were before 0.6.0.
+    /// The folder where `matplotlibrc` is mounted.
+    ///
+    /// Before 0.6.0, installed folders were read-only, and matplotlib rejects a read-only config
+    /// folder.
     static let plotPlace = "/opt/magpie-matplotlib"
 
     /// Inspects the command's programs that `choice` does not already cover.

@@ -7,15 +7,15 @@ struct InterpreterReport {
     enum Kind: String {
         /// The interpreter's installation; for a virtual environment, its base installation.
         case base
-        /// The executable in the base installation.
+        /// The interpreter's executable in the base installation, outside any virtual environment.
         case program
-        /// The base installation's packages, if not on the import path.
+        /// A package folder of Python's base installation that is not on the import path.
         case unused
         /// A folder or archive of installed packages on the import path.
         case installed
-        /// Any other folder on the import path.
+        /// A folder on Python's import path that is not a folder of installed packages.
         case modules
-        /// The project of an editable install.
+        /// The source folder of an editable install.
         case source
         /// The prefix of `pip install --user`, if that is in use.
         case user

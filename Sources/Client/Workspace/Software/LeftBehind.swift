@@ -29,7 +29,8 @@ package struct LeftBehind: Sendable {
         "unable to open", "cannot find", "no rule to make target", "no module named",
     ]
 
-    /// Prints the hint for a task that has ended, or for an array's first failed member.
+    /// Prints which local file or variable an ended task, or an array's first failed member,
+    /// lacked.
     ///
     /// - Returns: Whether a fix was suggested, so that the failure needs no other hint.
     package func show(for task: TaskView, sentAs spec: SpecView, _ connection: Connection) async
@@ -58,7 +59,10 @@ package struct LeftBehind: Sendable {
         return true
     }
 
-    /// The hint for a task's output, and the option to add; `nanoseconds` is the submission time.
+    /// A hint on what a failed task lacked, judging by its output, and the option that would send
+    /// it.
+    ///
+    /// `nanoseconds` is the submission time.
     func cure(for output: String, since nanoseconds: Int64) -> (text: String, option: String?)? {
         if output.contains("not a git repository"), let top = plan.project?.outerRepository {
             return (
@@ -212,7 +216,7 @@ package struct LeftBehind: Sendable {
                 < nanoseconds
     }
 
-    /// The name to show and the option that sends an absolute path; `nil` if already sent.
+    /// An unsent absolute path's display name, and the option to send it; `nil` if it was sent.
     private func option(for path: String) -> (thing: String, option: String)? {
         guard let real = LocalPath(path).resolved, plan.software?.sends(real) != true
         else { return nil }
@@ -238,7 +242,8 @@ package struct LeftBehind: Sendable {
         {
             return (Shell.quoted(path), option)
         }
-        // Skip symlinks from /usr into /opt, which the node reports. For /opt/X/bin, send /opt/X.
+        // Give no hint for symlinks from /usr into /opt: the node reports those. For /opt/X/bin,
+        // suggest sending /opt/X.
         if real.lies(in: "/opt"), path.lies(in: "/usr") { return nil }
         if wanted.lies(in: "/opt"), LocalPath(wanted).names.count > 2,
             LocalPath(wanted).name == "bin"
@@ -251,7 +256,7 @@ package struct LeftBehind: Sendable {
         return (Shell.quoted(path), "--with \(Shell.quoted(wanted))")
     }
 
-    /// Whether a line reports a missing module that the environment has.
+    /// Whether an output line reports a module as missing that exists in the local `environment`.
     private func has(_ environment: String, _ module: String, in line: String) -> Bool {
         guard line.contains("no module named"),
             let python = PythonEnvironment(at: environment)?.interpreter

@@ -24,7 +24,7 @@ package struct LocalCommand {
     private static let lineSizeBytesMax = 256
     /// The longest chain of `env` and `#!` programs to follow.
     private static let programCountMax = 5
-    /// The most distinct words of a command and its scripts to look up.
+    /// The maximum number of distinct words in a command and its scripts to look up as programs.
     private static let wordCountMax = 2_000
     private static let scriptSizeBytesMax = 256 << 10
     private static let shells: Set = ["sh", "bash", "dash", "zsh", "ksh"]
@@ -58,7 +58,8 @@ package struct LocalCommand {
                 continue
             }
             if word.hasSuffix("/etc/profile.d/conda.sh") { activationWords.append(word) }
-            // If a script activates an environment or adds it to PATH, assume it runs that Python.
+            // If a script activates an environment or adds it to PATH, assume that it runs the
+            // environment's Python.
             let bin = word.hasSuffix("/bin/activate") ? String(word.dropLast(9)) : word
             let name = bin.hasSuffix("/bin") ? "\(bin)/python" : word
             let words = name == "uv" && pending.first == "run" ? [name, "run"] : [name]

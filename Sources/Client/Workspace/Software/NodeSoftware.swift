@@ -8,7 +8,9 @@ package enum NodeSoftware {
     /// Path prefixes that every task can see, if its node has them.
     private static let usualStarts = ["/usr/", "/opt/rocm", "/opt/cuda", "/opt/intel/oneapi/"]
 
-    /// Whether the shell may use a node's `--software-dir`; if not, no node is queried.
+    /// Whether the shell's `PATH` or loaded modules may refer to a node's `--software-dir`.
+    ///
+    /// If not, no node is queried.
     static func mayBeUsed(by shell: [String: String]) -> Bool {
         shell["LOADEDMODULES"]?.isEmpty == false
             || (shell["PATH"] ?? "").fields(separatedBy: ":").contains { entry in
@@ -23,7 +25,7 @@ package enum NodeSoftware {
         SoftwareLabel.paths(in: nodes.flatMap(\.labels)).distinct
     }
 
-    /// The shell's `PATH`, limited to folders on the nodes; `nil` if the default has them all.
+    /// The shell's `PATH` without folders that nodes lack; `nil` if the default `PATH` suffices.
     package static func searchPath(of shell: [String: String], in folders: [String]) -> String? {
         let usual = Programs.usualPath.fields(separatedBy: ":")
         let kept = (shell["PATH"] ?? "").fields(separatedBy: ":").filter {

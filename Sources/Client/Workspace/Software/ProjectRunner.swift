@@ -6,11 +6,11 @@ import OperatingSystem
 ///
 /// The tool would not find the environment on a node, so the client does the activation locally.
 struct ProjectRunner {
-    /// The command without the tool's prefix.
+    /// The command without a prefix such as `poetry run`.
     let command: [String]
-    /// The shell's variables after the tool has activated the environment.
+    /// The shell's variables after a tool such as Poetry or conda has activated the environment.
     let variables: [String: String]
-    /// The variables that the tool added or changed, except `ownNames`, as `KEY=VALUE`.
+    /// The `KEY=VALUE` variables that a tool such as Poetry added or changed, except `ownNames`.
     let settings: [String]
     let notice: String?
     /// The tool and its environment, if the command is one of pixi's tasks, which only pixi can run.
@@ -26,7 +26,9 @@ struct ProjectRunner {
         "PATH", "PWD", "OLDPWD", "SHLVL", "_", "PS1", "VIRTUAL_ENV", "CONDA_PREFIX",
     ]
 
-    /// Runs the tool; `nil` if the command uses none, or it is not installed here.
+    /// Activates the environment of a command like `poetry run …` by running that tool.
+    ///
+    /// The result is `nil` if the command uses no such tool, or the tool is not installed here.
     ///
     /// - Throws: `ClientFailure` if the tool fails, or the remaining words name no program.
     init?(

@@ -37,7 +37,7 @@ struct PythonEnvironment: Sendable {
         self = found
     }
 
-    /// The active environment; if both kinds are active, the last activated.
+    /// Finds the active virtual or conda environment; if both are active, the first on `PATH`.
     init?(activeIn variables: [String: String]) {
         let searchPath = variables["PATH"]?.fields(separatedBy: ":") ?? []
         func rank(_ environment: Self) -> Int {

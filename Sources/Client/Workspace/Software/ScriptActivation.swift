@@ -5,7 +5,7 @@ import ControlAPI
 struct ScriptActivation {
     /// The environments that the script names, followed by conda's installation.
     private(set) var environments: [PythonEnvironment] = []
-    /// The path of micromamba, which is one file.
+    /// The path of the micromamba executable, which needs no other files.
     private(set) var program: String?
     /// The variables that locate conda or micromamba.
     private(set) var variables: [String: String] = [:]
@@ -37,7 +37,8 @@ struct ScriptActivation {
             return (word.contains("/") ? [path] : stores.map { "\($0)/envs/\(word)" })
                 .compactMap(PythonEnvironment.init(at:)).first { $0.kind == .conda }
         }
-        // If no activation names an environment, try other words: the name may be in a variable.
+        // If no activation command names an environment, try the script's other words and the
+        // variables' values: the name may be in a variable.
         let named =
             words.compactMap(environment).nonEmpty
             ?? (command.seen.sorted() + words.compactMap { shell[$0] }).compactMap(environment)

@@ -4,7 +4,7 @@ import Glibc
 
 /// The shell variables that affect results, or that locate uploaded files.
 ///
-/// The tables list exact names, so that no secret can match.
+/// They are selected by exact name, so that no secret can match.
 struct ShellVariables: Sendable {
     /// The `KEY=VALUE` settings, in order.
     private(set) var settings: [String] = []
@@ -23,14 +23,15 @@ struct ShellVariables: Sendable {
         "PYTHONINTMAXSTRDIGITS", "PYTHONIOENCODING", "PYTHONNOUSERSITE", "PYTHONOPTIMIZE",
         "PYTHONSAFEPATH", "PYTHONUTF8", "PYTHONWARNINGS", "HF_HUB_OFFLINE",
     ]
-    /// Cache variables, sent only if they point to uploads: a task cannot create the paths.
+    /// The variables that locate tools' caches; sent only if they point to uploaded paths, since a
+    /// task cannot create other paths.
     private static let caches: Set = [
         "XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HUGGINGFACE_HUB_CACHE",
         "TRANSFORMERS_CACHE", "SENTENCE_TRANSFORMERS_HOME", "TORCH_HOME", "KERAS_HOME", "NLTK_DATA",
         "TIKTOKEN_CACHE_DIR", "SCIKIT_LEARN_DATA",
     ]
 
-    /// Selects variables of a shell in the absolute `folder`, except the already set `names`.
+    /// Selects the variables to send from a shell in `folder` (absolute), except those in `names`.
     init(
         of shell: [String: String], in folder: String, for spec: SpecView, project: String?,
         software: SoftwarePlan?, except names: Set<String>
@@ -46,7 +47,7 @@ struct ShellVariables: Sendable {
         func isSent(_ cache: String) -> Bool {
             let path = LocalPath(cache, in: folder)
             let real = path.resolved ?? LocalPath(path.path).normalized
-            // Do not send the default, ~/.cache: the task finds it through its own home.
+            // Don't send a variable set to ~/.cache: the task finds that through its own home.
             let isAround =
                 cache != shell["HOME"].map { "\($0)/.cache" }
                 && software?.folders.contains { $0.place.lies(in: real) } == true

@@ -8,7 +8,7 @@ import OperatingSystem
 ///
 /// Losing it only costs time. A file lock makes concurrent clients compile and send only once.
 final class SoftwareCache: Sendable {
-    /// A tree that was sent.
+    /// The tree last uploaded for an installed folder, and that upload's notices.
     struct Record: Sendable {
         let tree: FileTree
         let notices: [String]

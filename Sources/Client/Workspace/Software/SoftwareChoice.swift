@@ -11,9 +11,9 @@ package struct SoftwareChoice {
     private(set) var folders: [String] = []
     /// The absolute path of the `uv` to send.
     private(set) var uv: String?
-    /// A Python outside any environment that the command runs.
+    /// The Python interpreter that the command runs, if it belongs to no environment.
     private(set) var python: String?
-    /// The `Rscript` of the command's R, and the options that select R's start-up files.
+    /// If the command runs R: its `Rscript` program, and the options that select start-up files.
     private(set) var r: (program: String, options: [String])?
     /// What a project's script needs to activate a conda environment by itself.
     private(set) var conda: ScriptActivation?
@@ -197,7 +197,8 @@ package struct SoftwareChoice {
 
     /// The environments that hold the command's programs, the likeliest first.
     private var usedEnvironments: [PythonEnvironment] {
-        // Count conda's base only for Python: it is often active, and has tools like `xz`.
+        // Count conda's base environment as used only if its Python is: it is often active, and
+        // also provides common tools like `xz`.
         let mentioned = command.mentioned.compactMap { program in
             PythonEnvironment(holding: program)
                 .flatMap { $0.isCondaRoot && !LocalCommand.isPython(program) ? nil : $0 }

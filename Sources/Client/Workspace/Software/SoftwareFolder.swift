@@ -9,7 +9,7 @@ struct SoftwareFolder: Sendable {
         enum Kind {
             /// A folder that is sent unchanged.
             case plain
-            /// A folder that an installer has filled, perhaps with links into its cache.
+            /// A folder of installed packages, which may have symlinks into the installer's cache.
             case installed
             /// The source of an editable install; ignore rules apply, as for `--here`.
             case source
@@ -17,15 +17,15 @@ struct SoftwareFolder: Sendable {
             case file
         }
 
-        /// The part's real path.
+        /// The path of the file or folder to send, with symlinks resolved.
         let path: String
         var kind = Kind.plain
-        /// The Python that imports from the part.
+        /// The Python interpreter that imports modules from this folder.
         var interpreter: String?
-        /// The real paths inside this part that are not sent.
+        /// The real paths inside this folder that are not sent.
         var omitted: [String] = []
 
-        /// The folder that is mounted for this part.
+        /// The folder to mount: `path` itself, or its parent if it is a file.
         var top: String { kind == .file ? LocalPath(path).parent.path : path }
 
         func contains(_ real: String) -> Bool {
@@ -35,16 +35,16 @@ struct SoftwareFolder: Sendable {
 
     /// The folder's real path.
     let path: String
-    /// The path in the container.
+    /// The folder's mount path in the container.
     let place: String
-    /// The Python that compiles the folder's files; `nil` to send them unchanged.
+    /// The interpreter that compiles the folder's Python files; `nil` to send them unchanged.
     let interpreter: String?
     private(set) var sources: [PackSource] = []
 
-    /// Conda's folders for other environments, which are not sent.
+    /// The subfolders in which conda keeps its package cache and other environments; never sent.
     private static let condaStores = ["pkgs", "envs"]
 
-    /// Collects the parts that lie at or below `path`.
+    /// Creates an installed folder from the files and folders in `all` that lie at or below `path`.
     init(
         at path: String, place: String, parts all: [Part], of needs: SoftwareNeeds,
         rules: IgnoreContext

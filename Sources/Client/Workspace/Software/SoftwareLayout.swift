@@ -57,7 +57,7 @@ struct SoftwareLayout {
         moved = sources.filter { $0.lies(in: TaskFiles.directory) && !isInProject($0) }
     }
 
-    /// Whether editable installs' import hooks name paths that the container lacks.
+    /// Whether the import hooks of editable installs point to paths that the container lacks.
     var breaksHooks: Bool { project != nil && !linksProject || !moved.isEmpty }
 
     /// Records the symlinks that an absolute path needs in the container; returns its real path.

@@ -15,7 +15,7 @@ struct SoftwareNeeds {
     /// The real paths of the source folders on Python's path; `siteFolders` has the installed ones.
     private(set) var moduleFolders: [String] = []
     private(set) var siteFolders: [String] = []
-    /// Whether the user named a folder, or an interpreter is sent.
+    /// Whether programs may be sent: an interpreter, or a folder that the user specified.
     private(set) var sendsPrograms = false
     /// The variables that activation sets; an earlier environment overrides a later one.
     private(set) var variables: [String: String] = [:]
@@ -25,7 +25,9 @@ struct SoftwareNeeds {
     /// The real path of the user's home.
     private let home: String?
 
-    /// Collects the needs; `project` is the folder that is sent as `/work`; blocks.
+    /// Finds the folders, files and variables that the chosen software needs; blocks.
+    ///
+    /// `project` is the folder that is sent as `/work`.
     ///
     /// - Throws: `InvalidInput` for a folder that cannot be sent.
     init(of choice: SoftwareChoice, project: String?) throws {
@@ -195,7 +197,7 @@ struct SoftwareNeeds {
     private mutating func add(installation path: String, python: String?, without unused: [String])
     {
         guard let prefix = needed(path) else { return }
-        // If the prefix is the home or the project, send only its `bin` and `lib`.
+        // If software is installed directly in the home or project, send only `bin` and `lib`.
         let isWide = [home, home.map { "\($0)/.local" }, layout.project].contains(prefix)
         for folder in isWide ? ["\(prefix)/bin", "\(prefix)/lib"] : [prefix] {
             guard let real = needed(folder), isNarrow(real) else { continue }
@@ -221,7 +223,7 @@ struct SoftwareNeeds {
         parts.append(.init(path: path, kind: .file))
     }
 
-    /// The real path to send; `nil` if a volume, the system or another part provides it.
+    /// The real path to send; `nil` if a volume, the system or another sent folder provides it.
     private mutating func needed(_ path: String) -> String? {
         guard let real = LocalPath(path).resolved, !choice.volumes.contains(where: real.lies(in:)),
             !layout.isSystem(real)
@@ -235,7 +237,7 @@ struct SoftwareNeeds {
         LocalPath(real).entries.contains { !$0.hasSuffix("/__pycache__") }
     }
 
-    /// Whether a folder is specific enough to send, unlike a whole home; warns if not.
+    /// Whether a folder may be sent; warns if it is too broad, such as a whole home folder.
     private mutating func isNarrow(_ real: String) -> Bool {
         guard home?.lies(in: real) == true || !SoftwareView.isFree(real) else { return true }
         warnings.append(

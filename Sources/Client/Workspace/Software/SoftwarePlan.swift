@@ -7,7 +7,7 @@ import Model
 /// The installed folders that a task gets, and the spec changes they need.
 package struct SoftwarePlan: Sendable {
     private(set) var folders: [SoftwareFolder] = []
-    /// The task's software, without the folders' trees, which the upload adds.
+    /// The task's software spec; the installed folders' trees are added after their upload.
     private(set) var software = TaskSoftware()
     /// The variables that activation sets, as `KEY=VALUE`.
     private(set) var variables: [String] = []
@@ -20,10 +20,11 @@ package struct SoftwarePlan: Sendable {
     let siteFolders: [String]
     let layout: SoftwareLayout
 
-    /// Where `uv` is mounted, since its local folder, such as `~/.local/bin`, has other programs.
+    /// Where `uv` alone is mounted; its local folder, such as `~/.local/bin`, has other programs.
     package static let uvPlace = "/opt/magpie-uv"
 
-    /// Queries the interpreters and activates conda; the plan may have no folders.
+    /// Plans which installed folders to send, if any, by querying interpreters and activating
+    /// conda.
     ///
     /// - Throws: `InvalidInput` or `FileTreeError` for what cannot be sent.
     init(_ choice: SoftwareChoice, command: [String]) throws {
@@ -89,7 +90,7 @@ package struct SoftwarePlan: Sendable {
         try check(against: choice.uploads)
     }
 
-    /// The paths in `/work` that the folders and links occupy, and uploads must avoid.
+    /// The paths in `/work` that installed folders and their symlinks occupy; uploads avoid them.
     var takenPaths: [TreePath] { places.compactMap { try? TreePath($0) } }
 
     /// Whether a real path is in a sent folder.
@@ -97,14 +98,14 @@ package struct SoftwarePlan: Sendable {
         folders.contains { $0.sources.contains { real.lies(in: $0.path) } }
     }
 
-    /// The software with the folders' trees.
+    /// The task's software spec, completed with the uploaded `trees` of its installed folders.
     func view(with trees: [FileTree]) -> SoftwareView {
         var software = software
         software.folders = zip(folders, trees).map { .init(path: $0.place, tree: $1) }
         return SoftwareView(software)
     }
 
-    /// The paths in the container of the folders and links.
+    /// The container paths of the installed folders and of their symlinks.
     var places: [String] { folders.map(\.place) + software.links.map(\.path) }
 
     private static var architecture: String {
@@ -161,7 +162,7 @@ package struct SoftwarePlan: Sendable {
         software.searchPath.append(Self.uvPlace)
     }
 
-    /// A program's path in the container, keeping its symlink, which Python needs to find a venv.
+    /// A program's path in the container; a symlinked program stays one, so Python finds its venv.
     private func place(ofProgram path: String) -> String? {
         guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
             folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })

@@ -9,7 +9,7 @@ struct SoftwareUpload: Sendable {
     let api: BlobAPI
     let plan: SoftwarePlan
     let caches: UploadCacheFolder?
-    /// How many nodes must store the trees, as in the submission.
+    /// The submission's `--ack` level: how many nodes must store the trees.
     let ack: String?
     let notices: UploadNotices
 
@@ -17,7 +17,7 @@ struct SoftwareUpload: Sendable {
     private static let concurrencyMax = 4
     /// A fixed mtime for folders, 2000-01-01, since running Python changes the real ones.
     private static let folderNanoseconds: Int64 = 946_684_800_000_000_000
-    /// How long compiling may take before the user is told.
+    /// How long compiling Python bytecode may take before a notice is printed.
     private static let noticeDelay: Duration = .seconds(2)
 
     func run() async throws -> SoftwareView {
@@ -60,7 +60,7 @@ struct SoftwareUpload: Sendable {
         }
         if let cache, let interpreter {
             if await compile(modules, in: folder.path, with: interpreter, into: cache) {
-                // Insert the cache first, so that the user's folders override its permissions.
+                // Put the bytecode cache first, so that the user's folder permissions win.
                 sources.insert(PackSource(path: cache.bytecodePath), at: 0)
             } else {
                 (sources, fingerprint) = (folder.sources, nil)

@@ -3,9 +3,9 @@ import ControlAPI
 import Model
 import OperatingSystem
 
-/// A program in this machine's `/usr` that a task could not find.
+/// A program that exists in this machine's `/usr`, but that a task could not find.
 ///
-/// `/usr` is never sent, because a task without an image uses its node's.
+/// `/usr` is never sent, because a task without an image uses its node's `/usr`.
 struct SystemProgram {
     /// The name or path by which the task invoked the program.
     private let word: String

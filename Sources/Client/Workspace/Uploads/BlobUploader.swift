@@ -13,16 +13,17 @@ final class BlobUploader: BlobSink, @unchecked Sendable {
 
     private static let windowSizeBytesMax = 16 << 20
     private static let windowCountMax = 4_096
-    /// The most concurrent requests; enough to keep the node's CPU, disk and network busy.
+    /// The limit on concurrent requests; enough to keep the node's CPU, disk and network busy.
     private static let requestsMax = 4
     /// The maximum total size of the blobs in one request, unless there is only one.
     private static let batchSizeBytesMax = 2 << 20
-    /// The bytes buffered before asking which blobs the node lacks, so a small upload asks once.
+    /// How many bytes to buffer before asking which blobs the node lacks; small uploads ask only
+    /// once.
     private static let askedSizeBytesMin = 128 << 10
 
     private let api: BlobAPI
     private let condition = NSCondition()
-    /// The blobs that were put, and are not yet known to be on the node.
+    /// The blobs passed to `put` that are not yet known to be on the node.
     private var window: Set<BlobDigest> = []
     private var windowSizeBytes = 0
     private var unasked: [Blob] = []

@@ -84,7 +84,7 @@ package struct FileSubmission {
         return LiveSync(files, ending: fileReturn)
     }
 
-    /// Uploads the files and the entries, if there are any; no task exists before `submit`.
+    /// Uploads the files and any array entries; the task is created only by `submit`.
     package mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
         NamedLinks.add(namedBy: files, plain.spec)
         if let id = plain.id, HomeRecords()?.record(plan.homePaths, for: id) == false {

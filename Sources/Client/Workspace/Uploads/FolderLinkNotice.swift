@@ -1,7 +1,8 @@
 import ControlAPI
 import Model
 
-/// Warns if a command uses the folder's local path where a symlink to `/work` will not do.
+/// Warns if a command uses the uploaded folder's local path in a way that its symlink to `/work`
+/// cannot support.
 struct FolderLinkNotice {
     let command: [String]
     let environment: [String]
@@ -9,7 +10,8 @@ struct FolderLinkNotice {
     /// Programs that do not follow a symlink given as an argument.
     private static let walkers: Set<Substring> = ["find", "tar", "du", "cp", "rsync"]
 
-    /// The warning; `nil` if the command does not use the path, or the link works.
+    /// The warning for a command that uses the folder's local `path` where its symlink to `/work`
+    /// won't work; otherwise `nil`.
     func text(for path: String) -> String? {
         guard path != TaskFiles.directory else { return nil }
         if path.lies(in: TaskFiles.directory) {

@@ -29,7 +29,7 @@ struct LocalCheckpoints {
     func check(_ sources: [PackSource]) throws {
         guard isArray else { return }
         for path in paths where !path.isRoot {
-            // Allow an explicit --upload into the folder: it is meant for all members.
+            // Allow an explicit --upload into a checkpoint folder: it is for all array members.
             let unnamed = sources.filter { !path.contains($0.destination) }
             guard let sent = try Self.files(.below(path), of: unnamed).text,
                 !sources.contains(where: { $0.destination == path })
@@ -44,7 +44,7 @@ struct LocalCheckpoints {
         if paths.contains(.root) { try checkWholeWork(sources) }
     }
 
-    /// For an array with `--checkpoint .`, refuses uploads that may include a member's old state.
+    /// For an array with `--checkpoint .`, refuses uploads that may hold an earlier array's state.
     private func checkWholeWork(_ sources: [PackSource]) throws {
         guard !downloads.isEmpty else {
             guard sources.contains(where: \.usesIgnoreRules) else { return }

@@ -69,7 +69,8 @@ package struct RunPlan {
             choice.models = home?.models.parts(in: user) ?? []
         }
         var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
-        // On an older cluster, run without the folders unless the user asked for them.
+        // If the cluster is too old for installed folders, omit them, or fail if the user asked for
+        // them.
         if !isAtHome, let first = software?.folders.first,
             let refusal = try await cluster.softwareRefusal()
         {
@@ -331,7 +332,7 @@ package struct ClusterFacts {
     /// Creates facts that assume an up-to-date cluster, without contacting a node.
     package init() {}
 
-    /// Creates facts that are fetched from a node on demand.
+    /// Creates cluster facts that are fetched from a node on demand.
     package init(_ api: BlobAPI) {
         (homeRefusal, softwareRefusal) = (api.homeRefusal, api.softwareRefusal)
         nodes = { (try? await api.connection.nodes()) ?? [] }

@@ -14,22 +14,22 @@ struct TreeUpload: Sendable {
     var label = "uploading"
     /// A fixed mtime for all folders.
     var folderNanoseconds: Int64?
-    /// The local paths that lead to `/work` in the task.
+    /// The local paths that correspond to `/work` in the task.
     var rootPaths: [String] = []
 
-    /// The delay before a second walk measures the total, so that quick uploads skip it.
+    /// The delay before scanning the files for the progress bar's total; quick uploads skip that.
     private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
 
-    /// How much an incremental upload must read (counting at least 4 KiB per file) before its total
-    /// is measured.
+    /// How much an incremental upload must read before the progress bar's total is measured.
     ///
-    /// Measuring takes a second walk, which would double the cost of a small edit.
+    /// Each file counts as at least 4 KiB. Measuring takes a second scan of the files, which would
+    /// double the cost of uploading a small edit.
     private static let measuredSizeBytesMin: UInt64 = 8 << 20
 
     /// Above this much new data, a notice lists the project's largest folders.
     private static let quietSizeBytesMax: UInt64 = 2 << 30
 
-    /// Uploads; a tree without entries is not stored.
+    /// Uploads the tree, unless it is empty.
     func store() async throws -> PackResult {
         do {
             return try await attempt()

@@ -6,10 +6,10 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The client's caches: of uploaded paths, recent tasks' uploads, downloaded files and installed
-/// folders.
+/// The folder of the client's caches for uploads, downloads and installed folders.
 ///
-/// They only save time and needless copies of old files, so any error counts as a cache miss.
+/// The caches only save time and avoid needless copies of old files, so any error counts as a cache
+/// miss.
 package struct UploadCacheFolder {
     /// Beyond these limits, the least recently written caches and upload records are removed.
     static let fileCountMax = 256
@@ -22,7 +22,7 @@ package struct UploadCacheFolder {
     private let softwarePath: String
     private let dataPath: String
 
-    /// Creates the folder if it is missing.
+    /// Locates the folder of upload caches, and creates it if it is missing.
     package init?(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
         guard let base = LocalPath.base("XDG_CACHE_HOME", or: ".cache", environment) else {
             return nil

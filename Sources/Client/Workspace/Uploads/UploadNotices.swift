@@ -49,7 +49,9 @@ struct UploadNotices: Sendable {
             + "\(ProjectFile.name): data = [\"NAME:DIR\"]"
     }
 
-    /// A notice of skipped files: unreadable ones in a project, or else (once) Git-ignored ones.
+    /// A notice of the files that were not uploaded.
+    ///
+    /// In a project it lists unreadable files. Elsewhere it lists Git-ignored files, only once.
     func line(about exclusions: [TreePath: Exclusion]) -> String? {
         let paths = exclusions.filter { $0.value == (project == nil ? .git : .unreadable) }.keys
             .sorted().map(\.description)

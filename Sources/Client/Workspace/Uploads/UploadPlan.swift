@@ -8,16 +8,16 @@ import Model
 /// Which local files a task gets, and where they go in `/work`.
 package struct UploadPlan: Sendable {
     private(set) var sources: [PackSource] = []
-    /// The task's command, rewritten if its program is outside the folder.
+    /// The task's command, with the program's path rewritten if it is outside the current folder.
     package private(set) var command: [String]
-    /// The program's path in `/work`, if nothing else is uploaded.
+    /// The program's path in `/work`, if it is the only upload.
     ///
-    /// Such a task is submitted even if the upload fails.
+    /// In that case the task is submitted even if the upload fails.
     package private(set) var fallbackProgram: String?
-    /// The installed folders, which are trees of their own.
+    /// The installed folders, which are uploaded as separate trees.
     let software: SoftwarePlan?
     let project: Project?
-    /// The mount points of installed folders and data sets in `/work`, which uploads skip.
+    /// The mount points in `/work` of installed folders and data sets; uploads skip these paths.
     private let takenPaths: [TreePath]
     /// The local folder that stands for `/work`.
     private let top: String
@@ -27,15 +27,16 @@ package struct UploadPlan: Sendable {
     /// The paths in the user's home that are sent with the task and copied back.
     private(set) var homePaths: [HomePath] = []
 
-    /// The folder for a program whose path is taken by another upload.
+    /// The folder in `/work` for an uploaded program whose own path is taken by another upload.
     static let spareFolder = ".magpie-program"
 
-    /// Programs whose first argument is a script, named without a version such as `3.11`.
+    /// The programs whose first argument is a script; the names omit version suffixes like `3.11`.
     package static let interpreters: Set = [
         "python", "sh", "bash", "perl", "ruby", "node", "Rscript", "julia",
     ]
 
-    /// Checks the flags against the files in `folder`; reads only ignore files and Git's own.
+    /// Checks the upload flags against the files in `folder`; reads only ignore files and Git
+    /// metadata.
     ///
     /// - Throws: `InvalidInput`, `FileTreeError` or `ClientFailure` for an upload that cannot work.
     init(
@@ -149,7 +150,7 @@ package struct UploadPlan: Sendable {
         return { path in !moved.contains { $0.destination.contains(path) } }
     }
 
-    /// Whether nothing is sent to a path in `/work`.
+    /// Whether no upload or mount provides this path in `/work`.
     func lacks(_ name: String) -> Bool {
         guard let path = try? TreePath(name),
             !takenPaths.contains(where: { $0.contains(path) })
@@ -205,7 +206,7 @@ package struct UploadPlan: Sendable {
         return command.dropFirst().first { !$0.hasPrefix("-") }
     }
 
-    /// Adds a file that the command runs, unless an upload occupies its path.
+    /// Adds the local file at `word` to the upload, unless another upload occupies its path.
     private mutating func add(argument word: String, in folder: String) throws {
         let script = LocalPath(word, in: folder)
         guard !word.isAbsolutePath, script.type == S_IFREG, let names = script.namesInsideFolder,
@@ -230,7 +231,7 @@ package struct UploadPlan: Sendable {
         return place
     }
 
-    /// Where an upload puts a program that is outside the current folder.
+    /// The path in `/work` of a program outside the current folder, if an upload includes it.
     private func placeAmongUploads(of program: LocalPath) throws -> TreePath? {
         guard let names = program.resolved.map({ LocalPath($0).names }) else { return nil }
         for source in sources {
@@ -244,9 +245,9 @@ package struct UploadPlan: Sendable {
         return nil
     }
 
-    /// The kind of uploaded entry at a path, or of a link or file that blocks the path.
+    /// The kind of entry uploaded at `path`, or of a link or file in place of a parent folder.
     ///
-    /// Walks only along the path, with the packer's own ignore rules.
+    /// It walks only along the path, with the packer's own ignore rules.
     private func occupant(of path: TreePath) throws -> TreeEntryKind? {
         guard !sources.isEmpty else { return nil }
         var found: TreeEntryKind?

@@ -8,10 +8,10 @@ struct UploadReport {
     private let plan: UploadPlan
 
     private static let shownMax = 8
-    /// How many excluded entries are measured.
+    /// The maximum number of excluded files and folders whose size is measured.
     private static let measuredMax = 1_000
 
-    /// Walks all folders, and reads no file.
+    /// Builds the report by scanning all folders, without reading any file's content.
     init(of plan: UploadPlan) throws {
         var options = PackOptions()
         (options.auditsLinks, options.rootPaths) = (true, [plan.project?.top].compactMap { $0 })

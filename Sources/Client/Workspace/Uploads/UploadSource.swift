@@ -30,7 +30,7 @@ enum UploadSource {
         do {
             var place = destination.isEmpty ? "./\(own)" : destination
             if let project, !place.lies(in: TaskFiles.directory) {
-                // A source inside the project keeps its path.
+                // By default, an upload from inside the project keeps its relative path.
                 let inside = project.place(of: source.text)
                 place =
                     destination.isEmpty && inside != source.text ? inside : project.place(of: place)
