@@ -1,2 +1,2 @@
-// Re-exported, since most files and exported signatures of this target use the module.
+// Re-exports `OperatingSystem`, which most of this target's files and APIs use.
 @_exported public import OperatingSystem

@@ -14,13 +14,13 @@ package struct FileTreeError: Error, Hashable, Sendable, CustomStringConvertible
         case limit
         /// A path or pattern cannot be used.
         case invalidPath
-        /// A blob is not what its digest or the format says.
+        /// A blob does not match its digest, or is malformed.
         case damaged
         /// The disk or the quota is full.
         case noSpace
         /// The caller canceled.
         case canceled
-        /// Any other system call failed.
+        /// A system call failed for a reason that has no code of its own.
         case system
     }
 

@@ -2,12 +2,12 @@ package import Model
 
 /// How much of a tree has been handled.
 package struct TreeProgress: Hashable, Sendable {
-    /// The uncompressed bytes of its files, including those that the upload cache supplied.
+    /// The uncompressed size of the files so far, including those found in the upload cache.
     package var sizeBytes: UInt64 = 0
-    /// Files, folders and links.
+    /// The number of files, folders and links.
     package var entryCount: UInt64 = 0
 
-    /// Starts at zero by default.
+    /// Creates a progress count, which is zero by default.
     package init(entryCount: UInt64 = 0, sizeBytes: UInt64 = 0) {
         (self.entryCount, self.sizeBytes) = (entryCount, sizeBytes)
     }

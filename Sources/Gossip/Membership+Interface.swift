@@ -32,7 +32,7 @@ extension Membership {
         set { disseminator.setPayload(newValue) }
     }
 
-    /// Sets the addresses to contact while members are missing; they are not stored.
+    /// Sets the seed addresses to contact while members are missing; they are not persisted.
     package mutating func useSeeds(_ addresses: [PeerAddress]) { introducer.useSeeds(addresses) }
 
     // MARK: Members
@@ -74,7 +74,7 @@ extension Membership {
     /// How many rumours wait to be sent; at most `GossipConfiguration.rumoursMax`.
     package var rumourCount: Int { disseminator.count }
 
-    /// Whether a member's table entry is from another process instance than the accepted one.
+    /// Whether a member's table entry has a different boot ID than its accepted process.
     package func isOutdated(_ sender: NodeID) -> Bool { sessions.isOutdated(sender, in: table) }
 
     /// Classifies a stream's peer by the ID of the key that it authenticated with.
@@ -116,8 +116,9 @@ extension Membership {
     /// The change that has evicted a node.
     package func eviction(of node: NodeID) -> KeyRingChange? { identity.ring?.eviction(of: node) }
 
-    /// The eviction to request from the lock; `isCascading` also evicts all nodes that `node`
-    /// admitted, directly or not, which otherwise stay members.
+    /// The eviction of `node`, to request from the lock.
+    ///
+    /// The nodes that it admitted, directly or not, are evicted too only if `isCascading`.
     package func plannedEviction(of node: NodeID, isCascading: Bool, at now: Instant) -> Eviction {
         identity.planEviction(of: node, isCascading: isCascading, time: context.wallTime(at: now))
     }
@@ -137,7 +138,7 @@ extension Membership {
             + (identity.ring?.certificates(about: id) ?? []).map(MembershipRows.ringChange)
     }
 
-    /// The rotation to request from the lock; nobody is admitted until the lock answers.
+    /// The key rotation to request from the lock; no joiner is admitted until the lock answers.
     package mutating func planRotation(to next: NodeKey) -> RotationStatement? {
         identity.planRotation(to: next)
     }

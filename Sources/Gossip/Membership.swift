@@ -178,10 +178,10 @@ package struct Membership: Sendable {
         send(disseminator.updateJoiners(at: now), emit: emit)
     }
 
-    /// Tells the failure detector how late this event is after the deadline, to detect a stall.
+    /// Tells the failure detector how overdue the next deadline is, so that it can detect a stall.
     ///
-    /// It runs before every event, so a stall is noticed even when queued packets arrive first. The
-    /// delay counts from the previous event at the earliest, since confirmations can move a
+    /// This runs before every event, so a stall is noticed even when queued packets arrive first.
+    /// The delay counts from the previous event at the earliest, since confirmations can move a
     /// suspicion's deadline into the past.
     private mutating func noteStall(until now: Instant) {
         guard detector.isStall(now - context.now, context: context), isMember, !isProving,

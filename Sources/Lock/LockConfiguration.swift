@@ -71,12 +71,12 @@ package struct LockConfiguration: Hashable, Sendable {
         }
     }
 
-    /// How long a holder may trust a lease of this length, from the moment when it asked.
+    /// How long a holder may trust a lease of this length, counted from when it sent its request.
     static func holderLease(_ length: Duration) -> Duration {
         length * (1 - driftMax - killShare)
     }
 
-    /// How long a leader waits before it expires a lease of this length.
+    /// How long a leader waits before expiring a lease of this length.
     static func leaderLease(_ length: Duration) -> Duration {
         length * (1 + driftMax)
     }

@@ -36,14 +36,17 @@ indirect enum LockMessage: Hashable, Sendable {
     case wouldRecover(UInt64, logEnd: RaftLogEnd)
     /// Answers a recovery poll with an objection, or `nil` for consent.
     case mayRecover(UInt64, LockRecoveryObjection?)
-    /// From the leader: shorten this lease to `length`, and confirm. Earlier versions ignore this,
-    /// `leaseLimited` and `countdowns`.
+    /// From the leader: shorten this session's lease to `length`, and acknowledge that.
+    ///
+    /// Older releases ignore this message, as well as `leaseLimited` and `countdowns`.
     case limitLease(SessionID, length: Duration, nonce: UInt64)
     /// To the leader: the sender's disk and guard have the shorter deadline.
     case leaseLimited(SessionID, nonce: UInt64)
     /// From the leader: the time left in a recovery and in unreachable holders' leases.
     case countdowns(LockCountdowns.Announcement)
-    /// From the leader: these nodes are absent. Earlier versions ignore this and `recovered`.
+    /// From the leader: these nodes are absent.
+    ///
+    /// Older releases ignore this message and the `recovered` message.
     case absences([Absences.Count])
     /// From the leader: no lease of an earlier generation is valid any more.
     case recovered
@@ -210,10 +213,10 @@ extension LockMessage: WireCodable {
         }
     }
 
-    /// The padding of `askWatermark`, which is a new process's first message.
+    /// The padding of `askWatermark`, the first message that a restarted daemon sends.
     ///
-    /// A peer must challenge a new process, but does so only if the packet is at least as large as
-    /// the challenge.
+    /// A peer accepts a new process only after challenging it, and sends the challenge only in
+    /// reply to a packet that is at least as large.
     private static let questionPaddingBytes = 16
 
     private static func renewal(

@@ -6,7 +6,7 @@ import Model
 package enum LockMutation: String, MutationSwitch {
     // MARK: The table
 
-    /// Grants a claim under a token that is not larger than the last one (≥ for >).
+    /// Grants a claim under a token equal to the previous one, by comparing with ≥ instead of >.
     case repeatsToken
     /// Grants a task that another session holds.
     case grantsHeldTasks
@@ -18,7 +18,7 @@ package enum LockMutation: String, MutationSwitch {
     case reopensClosed
     /// Grants a task that was collected.
     case grantsCollected
-    /// Frees claims that should be kept for their node, when its session expires.
+    /// Frees a node's claims when its session expires, even those that should wait for the node.
     case freesWaiting
     /// Declares a node gone while its session is live.
     case forgetsLiving
@@ -42,11 +42,12 @@ package enum LockMutation: String, MutationSwitch {
     case forgetsLongLeases
     /// Goes on renewing a session whose expiry it has proposed.
     case renewsExpiring
-    /// Immediately frees claims that a new session omits, though a duplicate may still run them.
+    /// Immediately frees claims omitted by a new session, though a duplicate node may use them.
     case freesAtOpening
     /// Assumes that a new session is on the machine where the node's claims were made.
     case freesForCopies
-    /// Drops a claim without waiting for its lease, after a duplicate has replaced its session.
+    /// Drops a claim without waiting for the lease to end, after a duplicate node has replaced the
+    /// holder's session.
     case dropsForCopies
     /// Evicts voters without replacing them first.
     case evictsSeated
@@ -79,19 +80,19 @@ package enum LockMutation: String, MutationSwitch {
 
     /// Shortens a lease's expiry before the holder has confirmed.
     case shortensUnconfirmed
-    /// Confirms a shorter lease before the guard has its deadline.
+    /// Acknowledges a shortened lease before the guard has received the earlier deadline.
     case confirmsBeforeGuard
-    /// Confirms a shorter lease while the disk still has the longer one.
+    /// Acknowledges a shortened lease while the longer lease is still stored on disk.
     case confirmsBeforeDisk
     /// Lets the late answer to an earlier renewal make a shortened lease long again.
     case extendsShortened
-    /// Accepts a holder's confirmation of a shorter lease from before the last length change.
+    /// Accepts a stale acknowledgement of a shorter lease, sent before the length last changed.
     case takesOldConfirmations
-    /// Lets a duplicate shorten the lease that protects the original machine's claims.
+    /// Lets a duplicate node shorten the lease that protects the original machine's claims.
     case shortensForCopies
-    /// Logs that no long lease is left before every holder has confirmed it.
+    /// Commits `settleLeaseLength` before every holder has acknowledged the shorter lease.
     case settlesUnconfirmed
-    /// Logs that all long leases have ended, while a lost generation's may still be valid.
+    /// Commits `settleLeaseLength` while leases of the lost generation may still be valid.
     case settlesWhileRecovering
 
     // MARK: Generations

@@ -88,7 +88,7 @@ extension LockNode {
     /// Whether the log lacks entries that are known to be committed.
     package var isBehind: Bool { rollback.isBehind(log.engine.logEnd) }
 
-    /// The last entry that this node knows to be committed; 0 when it has no log.
+    /// The index of the last entry that this node knows to be committed; 0 if it has no log.
     package var commitIndex: UInt64 { log.engine.commitIndex }
 
     /// The index of the last applied log entry; 0 if this node is neither voter nor learner.
@@ -131,7 +131,7 @@ extension LockNode {
     /// node itself and be given a vote.
     package mutating func takeMachineMark() -> [DurableWrite] { client.takeMachineMark() }
 
-    /// Whether this disk had its last session, or joined the cluster, on another machine.
+    /// Whether this disk comes from another machine, judged by its last session or its join.
     package static func isElsewhere(_ image: DurableImage, _ machine: MachineID) -> Bool {
         CopiedDisk.isElsewhere(image, machine)
     }

@@ -151,7 +151,7 @@ package struct LockNode: Sendable {
         return next
     }
 
-    /// Runs before every event: finishes the start, and accounts for the time that has passed.
+    /// Runs before every event: completes pending startup work, and handles expired timeouts.
     private mutating func prepare(
         for event: LockEvent, at now: Instant, emit: (LockEffect) -> Void
     ) {

@@ -218,17 +218,17 @@ package struct LockSession: Hashable, Sendable {
 package struct LockMember: Hashable, Sendable {
     /// A member's liveness.
     package enum State: Hashable, Sendable {
-        /// Answers probes.
+        /// The member answers probes.
         case alive
-        /// Failed a probe; may still refute the suspicion.
+        /// The member failed a probe, but may still refute the suspicion.
         case suspect
-        /// Did not refute a suspicion in time.
+        /// The member did not refute a suspicion in time.
         case dead
-        /// Sent a leave message.
+        /// The member sent a leave message.
         case left
     }
 
-    /// The member.
+    /// The member's node ID.
     package var id: NodeID
     /// The member's state as this node sees it.
     package var state: State

@@ -19,11 +19,11 @@ package enum CommonAction: Sendable {
 
 /// How urgent a notice is.
 package enum Severity: String, Sendable {
-    /// Informational.
+    /// The log level for informational messages.
     case info
     /// Something does not work as it should, and is being worked around.
     case warning
-    /// An operator must act.
+    /// The log level for problems on which an operator must act.
     case error
 }
 
@@ -41,7 +41,7 @@ extension TargetAction {
         .reply(request, .refused(refusal))
     }
 
-    /// Gives membership an event.
+    /// Passes an event to the `Membership` component.
     package static func gossip(_ event: GossipEvent) -> Self { .common(.gossip(event)) }
 
     /// Sends a message to a member; it may be lost.

@@ -1,5 +1,5 @@
 extension Array {
-    /// Finds the first index at which `isBefore` fails; it must fail for all later elements too.
+    /// Binary-searches for the first index from which `isBefore` is false for all elements.
     @inlinable public func partitionPoint(_ isBefore: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {

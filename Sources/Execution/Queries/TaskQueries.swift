@@ -5,8 +5,8 @@ package import Table
 
 /// Relays stats, signal and exec requests to the node that runs the task, and the answers back.
 ///
-/// The state of an exec or attach session lives with its program. Nodes only pass commands and
-/// answers on, and both ends may repeat them.
+/// The state of an exec or attach session is kept where its program runs. Nodes only forward
+/// commands and answers, either of which may be resent.
 package struct TaskQueries: Sendable {
     /// A query that has not been answered in time.
     package enum Timer {
@@ -43,7 +43,7 @@ package struct TaskQueries: Sendable {
     private var execs = QueryTable<ExecSessionReply, Exec>(countMax: execsMax)
     /// Polls peers for their tasks' total resource use.
     package var use: UsePoller
-    /// What this node's tasks have used over time.
+    /// The resource use of this node's tasks over time.
     package var history = UseHistory()
     private var historyRelay = HistoryRelay()
 
@@ -57,7 +57,7 @@ package struct TaskQueries: Sendable {
 
     // MARK: Clients
 
-    /// Measures what a running task uses.
+    /// Measures a running task's resource use.
     package mutating func stats(
         of task: TaskID, for request: RequestID, _ table: TaskTable,
         _ counter: inout QueryCounter, at now: Instant
@@ -74,7 +74,7 @@ package struct TaskQueries: Sendable {
         return [timeout(id, at: now), ask]
     }
 
-    /// Reads what a node's tasks have used over time.
+    /// Reads the resource use of a node's tasks over time.
     package mutating func useHistory(
         of holder: NodeID, _ query: UseQuery, for request: RequestID, _ membership: Membership,
         _ counter: inout QueryCounter, _ wall: WallClock, at now: Instant
@@ -212,7 +212,7 @@ package struct TaskQueries: Sendable {
 
     // MARK: The local runner, and timeouts
 
-    /// A local container was measured; the sample is `nil` when it no longer runs.
+    /// Handles a local container's usage sample, which is `nil` if the container no longer runs.
     package mutating func measured(_ id: MeasureID, _ sample: UsageSample?) -> [Action] {
         switch probes.remove(id) {
         case .client(let probe) where probe.kind == .stats:
@@ -222,7 +222,7 @@ package struct TaskQueries: Sendable {
         }
     }
 
-    /// An exec command was carried out in a local container.
+    /// Handles the result of an exec command that ran in a local container.
     package mutating func executed(_ id: ExecQueryID, _ answer: ExecSessionReply) -> [Action] {
         switch execs.remove(id) {
         case .client(let exec): [.reply(exec.request, .execSession(exec.session, answer))]
@@ -237,8 +237,8 @@ package struct TaskQueries: Sendable {
         case .probe(let id):
             guard case .client(let probe) = probes.remove(id) else { return [] }
             let text = unanswered(probe.task, on: probe.holder, membership)
-            // Report a signal's timeout like an unreachable node, so that the client falls back to
-            // canceling.
+            // Report an unanswered signal as `.conflict`, as for an unreachable node, so that the
+            // client falls back to canceling.
             let refusal =
                 probe.kind == .stats
                 ? Refusal(.unavailable, "\(text); try again later")

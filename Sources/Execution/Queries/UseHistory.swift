@@ -3,7 +3,7 @@ package import Model
 
 /// Selects a part of a node's resource usage history.
 package struct UseQuery: Hashable, Sendable {
-    /// The longest time that a node keeps, in seconds: 60 days.
+    /// How long a node keeps its resource-use history, in seconds: 60 days.
     package static let rangeSecondsMax: UInt32 = 60 * 86_400
 
     /// One of the node's containers; `nil` for the sum of all.
@@ -18,9 +18,9 @@ package struct UseQuery: Hashable, Sendable {
     }
 }
 
-/// The CPU and memory that this node's containers have used over time, each and in sum.
+/// The CPU and memory use of this node's containers over time, per container and in total.
 ///
-/// It reuses the scheduler's measurements, and lives in memory. Each interval keeps the mean CPU,
+/// It reuses the scheduler's measurements, and is not persisted. Each interval keeps the mean CPU,
 /// which shows the work done, and the peak memory, which causes OOM kills.
 package struct UseHistory: Sendable {
     /// The measurements of one interval.
@@ -30,7 +30,7 @@ package struct UseHistory: Sendable {
         var memoryBytesMax: UInt64
     }
 
-    /// The history of one container, or of the node.
+    /// The resource-use history of one container, or of the whole node.
     private struct Track: Sendable {
         private var series = TieredSeries<Readings>(intervalsSeconds: UseHistory.intervalsSeconds)
         private var first: WallTime
@@ -67,7 +67,7 @@ package struct UseHistory: Sendable {
         }
     }
 
-    /// Each tier's sample interval; they cover 16 minutes, 2, 8 and 40 hours, and 10 and 60 days.
+    /// Each tier's sample interval; the tiers span 16 min, 2 h, 8 h, 40 h, 10 days and 60 days.
     static let intervalsSeconds = [2, 15, 60, 300, 1_800, 10_800]
     /// How many ended containers' histories are kept.
     static let endedMax = 128

@@ -3,7 +3,7 @@ import Model
 
 /// Messages about resource use between nodes with `FeatureLevel.schedules`; may be lost.
 enum UseMessage: Equatable {
-    /// Asks for the current use; the answer echoes `sent`, the sender's monotonic time.
+    /// Asks for current resource use; the answer echoes `sent`, the sender's monotonic time.
     case query(sent: Instant)
     /// The CPU and memory that the sender's tasks use; `nil` when it has no recent measurement.
     case answer(Resources?, sent: Instant)

@@ -18,7 +18,7 @@ package struct UsePoller: Sendable {
 
     /// The most peers asked in one round; those that were asked longest ago come first.
     static let roundSizeMax = 100
-    /// The least time between two rounds.
+    /// The minimum time between two polls of the peers' resource use.
     static let roundInterval: Duration = .milliseconds(800)
     /// The least time between two queries to one peer; peers measure every 2 s.
     static let peerInterval: Duration = .milliseconds(1_800)
@@ -39,12 +39,12 @@ package struct UsePoller: Sendable {
         .seconds(8 + 2 * (1 + peerCount / roundSizeMax))
     }
 
-    /// The runner has measured this node's running containers.
+    /// Records the runner's measurements of this node's running containers.
     package mutating func measured(_ uses: [MeasuredUse], at now: Instant) {
         measurement = (uses.reduce(.zero) { $0 + $1.resources }, now)
     }
 
-    /// Answers a client, and asks those of the `reachable` peers whose turn it is.
+    /// Sends a client the known resource use, and polls the `reachable` peers that are due.
     package mutating func report(
         for request: RequestID, reachable: [NodeID], _ supervisor: ContainerSupervisor,
         at now: Instant
@@ -62,7 +62,7 @@ package struct UsePoller: Sendable {
 
     /// Records a peer's answer to the query sent at `sent`.
     mutating func answered(_ use: Resources?, sent: Instant, by peer: NodeID) {
-        // Date a reading by its query, so that a late answer does not look recent.
+        // Use the query's send time as the reading's time, so a late answer does not look recent.
         guard let known = peers[peer], sent <= known.asked,
             sent > known.answered ?? Instant(nanoseconds: 0)
         else { return }
@@ -99,7 +99,7 @@ package struct UsePoller: Sendable {
         return round
     }
 
-    /// What this node's tasks use; `nil` while that is not known.
+    /// The resource use of this node's tasks; `nil` while it is unknown.
     package func ownUse(_ supervisor: ContainerSupervisor, at now: Instant) -> Resources? {
         guard !supervisor.claims(where: { $0.phase == .running }).isEmpty else { return .zero }
         return measurement.flatMap { now - $0.time <= UsePoller.measurementAgeMax ? $0.use : nil }

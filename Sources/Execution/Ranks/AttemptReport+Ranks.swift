@@ -2,7 +2,7 @@ import Model
 import Table
 
 extension AttemptReport {
-    /// This rank's ending if other ranks caused it; `nil` if its own exit decides.
+    /// This rank's outcome if other ranks determined it; `nil` if its own exit status does.
     func endingByRanks(_ exit: ExitStatus?) -> Ending? {
         switch (allocation.endCause, allocation.claim.rank?.verdict) {
         case (.forfeited, _), (.canceled, _), (.handedBack, _), (.drained, _), (.withdrawn, _): nil
@@ -21,7 +21,9 @@ extension AttemptReport {
         }
     }
 
-    /// A stopped rank's reason; notes a pause, which may have made the other ranks fail.
+    /// The reason reported for a stopped rank.
+    ///
+    /// It mentions whether the rank was paused, since a pause may have made the other ranks fail.
     private var stopReason: String {
         guard allocation.wasDisturbed(by: endTime) else { return AttemptReason.rankStopped }
         return "\(AttemptReason.rankStopped); \(AttemptFact.rankPaused.rawValue)"

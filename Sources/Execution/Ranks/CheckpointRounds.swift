@@ -10,7 +10,7 @@ import Table
 /// parts form a consistent snapshot. Then they are fetched and merged. An ended rank contributes
 /// the part in its row (`Docs/Internals/Decisions/0087`).
 struct CheckpointRounds: Sendable {
-    /// What the rounds read about the rest of the node.
+    /// The node state that checkpoint rounds read.
     struct Context {
         let ranks: RankContext
         let supervisor: ContainerSupervisor
@@ -29,13 +29,13 @@ struct CheckpointRounds: Sendable {
         /// The ranks that contribute a part of the checkpoint, starting with rank 0.
         let entries: [Roster.Entry]
         let hasLauncher: Bool
-        /// The deadline for retrying a round in which a folder changed.
+        /// Until when a checkpoint round is repeated if a rank's folder changed while being read.
         let end: Instant
         var step = Step.reading
         var number: UInt64
         var parts: [FileTree?]
         var unstarted: Set<Int> = []
-        /// The ranks that have yet to answer in this step.
+        /// The ranks that have yet to answer in the checkpoint round's current step.
         var open: Set<Int>
 
         var isFinal: Bool { request.occasion != .periodic }
@@ -56,7 +56,7 @@ struct CheckpointRounds: Sendable {
 
     // MARK: Events
 
-    /// Begins a round, replacing any open one; the result is `CheckpointCommand.stored`.
+    /// Begins a checkpoint round, replacing any in progress; ends with `CheckpointCommand.stored`.
     mutating func start(_ id: ContainerID, _ request: CheckpointRequest, _ context: Context)
         -> [Action]
     {
@@ -65,7 +65,8 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
-        // Find nodes of exactly release 3: older ones run no ranks, so lower levels are stale.
+        // Find the ranks' nodes that are too old for checkpoint rounds: exactly release 3. Earlier
+        // releases run no ranks, so a lower feature level can only be stale metadata.
         let older = roster.entries.dropFirst().filter {
             context.ranks.membership.member($0.node)?.metadata.features == .release3
         }
@@ -81,7 +82,7 @@ struct CheckpointRounds: Sendable {
         return (older.isEmpty ? [] : [remark]) + poll(id, round: number, context)
     }
 
-    /// Asks the ranks again that have not answered.
+    /// Repeats a checkpoint round's request to the ranks that have not answered.
     mutating func poll(_ id: ContainerID, round number: UInt64, _ context: Context) -> [Action] {
         guard let round = rounds[id], round.number == number, !round.open.isEmpty else { return [] }
         let timer = Action.timer(
@@ -89,7 +90,7 @@ struct CheckpointRounds: Sendable {
         return [timer] + ask(id, context)
     }
 
-    /// Takes a rank's answer.
+    /// Handles a rank's answer in a checkpoint round.
     mutating func answered(_ answer: PartAnswer, _ context: Context) -> [Action] {
         guard let (id, round) = rounds.first(where: { $0.value.number == answer.query.round }),
             let rank = round.entries.firstIndex(where: {
@@ -123,7 +124,7 @@ struct CheckpointRounds: Sendable {
         return awaiting(tree).flatMap { finish($0, .notStored(failure)) }
     }
 
-    /// The store has merged the parts.
+    /// Handles the blob store's result of merging the ranks' checkpoint parts.
     mutating func merged(_ id: ContainerID, round number: UInt64, _ result: CheckpointResult)
         -> [Action]
     {

@@ -2,7 +2,8 @@ import Content
 import Model
 import Table
 
-/// Reads and confirms the checkpoint folders of this node's ranks when their rank 0 asks.
+/// Reads the checkpoint folders of this node's ranks, and confirms that they are unchanged, at the
+/// request of rank 0.
 struct PartReader: Sendable {
     private struct Rank: Sendable {
         /// The query in progress, the node that sent it, and the resulting store request.
@@ -24,7 +25,8 @@ struct PartReader: Sendable {
         self.node = node
     }
 
-    /// Handles rank 0's query; while the store is busy it is ignored, and rank 0 retries.
+    /// Handles rank 0's query about a checkpoint part; ignores it while the store is busy, since
+    /// rank 0 retries.
     ///
     /// - Parameters:
     ///   - query: The part to read or confirm.
@@ -44,7 +46,7 @@ struct PartReader: Sendable {
         if let answer = ranks[id]?.answer, answer.query == query {
             return [send(answer, to: asker)]
         }
-        // A final read replaces a periodic one that still waits for a quiet moment.
+        // A final checkpoint's read replaces a periodic one that still waits for a quiet moment.
         if let open = ranks[id]?.open, occasion == .periodic || open.request.occasion == occasion,
             open.query == query || occasion == .periodic
         {
@@ -61,7 +63,7 @@ struct PartReader: Sendable {
         return [.store(.storeCheckpoint(id, request))]
     }
 
-    /// Answers the open query with the store's result.
+    /// Answers rank 0's pending checkpoint query with the blob store's result.
     mutating func stored(
         _ id: ContainerID, _ request: CheckpointRequest, _ result: CheckpointResult
     ) -> [Action] {

@@ -7,7 +7,7 @@ package import Table
 package struct RankContext {
     /// The task table.
     package let table: TaskTable
-    /// The members.
+    /// This node's view of the cluster's members.
     package let membership: Membership
     let voids: VoidClaims
 
@@ -23,7 +23,7 @@ package struct RankContext {
         if row.token > token || row.phase.isTerminal { return true }
         // The rank is not over yet: its node will report the exit, even without a lease.
         if row.isStoringOutputs, membership.isReachable(row.node) { return false }
-        // A rank that pauses outlives its session; it is over only once marked as lost.
+        // With `--on-partition pause`, a rank outlives its session until it is marked as lost.
         return record.spec.onPartition != .pause && voids.isExpired(token, of: row.node)
     }
 
@@ -37,7 +37,8 @@ package struct RankContext {
         }.map { .container($0.id, .holdSessions) }
     }
 
-    /// For each rank in order, the row of the reachable node that claimed it for this attempt.
+    /// Each rank's attempt row for `attempt`, in rank order; `nil` where no reachable node holds
+    /// the rank's claim.
     package func claims(for attempt: FencingToken, of task: TaskRecord) -> [AttemptRow?] {
         var nodes: Set<NodeID> = []
         return (0..<task.spec.rankCount).map { number in

@@ -7,7 +7,7 @@ package struct RankDuty: Sendable {
     package enum Step: Equatable {
         /// The rank waits for its checkpoint, image or inputs.
         case preparing
-        /// The rank's container is created once there is a roster.
+        /// The rank is prepared, and needs only the roster before its container is created.
         case prepared
         /// The rank's container may start.
         case cleared
@@ -15,13 +15,13 @@ package struct RankDuty: Sendable {
         case exited(ContainerEvent)
     }
 
-    /// A command to the supervisor about a rank.
+    /// A command to the `ContainerSupervisor` about a rank.
     package enum Order {
         /// Create the container with this roster.
         case create(Roster)
         /// Start the container.
         case start
-        /// End rank 0 before it has started, or report its exit.
+        /// End rank 0's attempt with this verdict, either before its start or after its exit.
         case conclude(RankVerdict)
     }
 
@@ -35,8 +35,8 @@ package struct RankDuty: Sendable {
     var verdict: RankVerdict?
     /// Whether the rank fetches its inputs before it waits for a roster.
     ///
-    /// Rank 0 does so only after a failed start, so that it can fall back to an older checkpoint
-    /// and ties up no other nodes if the inputs are lost.
+    /// For rank 0 this is true only after a failed start. It can then fall back to an older
+    /// checkpoint, and ties up no other nodes if the inputs are lost.
     var fetchesFirst = true
 
     /// Creates the state for one attempt; `task` may be unknown to a restarted daemon.
@@ -52,13 +52,13 @@ package struct RankDuty: Sendable {
     }
 }
 
-/// An attempt's result, as determined by the other ranks.
+/// The result of a multi-node attempt, which rank 0 derives from the other ranks' states.
 package enum RankVerdict: Equatable, Sendable {
-    /// All ranks have reported their outcomes, and rank 0's outcome is the attempt's.
+    /// All ranks have reported their outcomes, and the attempt takes rank 0's own outcome.
     case own
     /// A rank other than 0 failed first; `isWhole` if all ranks have reported their outcomes.
     case failed(ExitStatus, reason: String, isWhole: Bool)
-    /// A rank was lost or drained, whatever the exit codes.
+    /// The attempt is lost, regardless of exit codes, because a rank was lost or its node drained.
     case lost(reason: String)
     /// No rank's program has started, so this does not count as an attempt.
     case abandoned(reason: String, backoff: Duration)
@@ -76,7 +76,7 @@ extension Allocation {
     /// Whether only the roster is missing before the container is created.
     package var awaitsRoster: Bool { claim.rank?.step == .prepared && spec.ranks?.roster == nil }
 
-    /// Whether the other ranks are claimed before this one fetches anything.
+    /// Whether this rank waits for the other ranks' claims before it fetches its inputs.
     var gathersBeforeFetch: Bool { hasRoster == false && claim.rank?.fetchesFirst == false }
 
     /// Marks the rank as prepared and waiting for the roster.
@@ -85,7 +85,7 @@ extension Allocation {
         return [.wakeRanks]
     }
 
-    /// Whether the container exists, and must not start before those of the other ranks do.
+    /// Whether this rank's container exists, but may not start until the other ranks' exist too.
     var awaitsRanks: Bool { isCreated && claim.rank.map { $0.step != .cleared } == true }
 
     /// Whether this is a rank above 0 whose container is created but not yet started.
@@ -103,7 +103,9 @@ extension Allocation {
             ? spec.ranks?.roster?.entries.first?.node : nil
     }
 
-    /// Rank 0's fencing token, to record in this rank's row; on rank 0, `nil` until all have ended.
+    /// Rank 0's fencing token, to record in this rank's attempt row.
+    ///
+    /// On rank 0 itself, it is `nil` until all ranks have reported their outcomes.
     var servedClaim: FencingToken? {
         claim.rank.flatMap {
             spec.owningTask != nil || $0.verdict?.isWhole == true ? $0.attempt : nil

@@ -7,7 +7,7 @@ package struct BlobBatch {
     /// A blob's digest and its stored bytes.
     package typealias Blob = (digest: BlobDigest, bytes: [UInt8])
 
-    /// The size of a digest and a length.
+    /// The size of each blob's header in a batch: a digest and a length.
     package static let headerSizeBytes = BlobDigest.sizeBytes + 4
     /// The most blobs in one request or response.
     package static let countMax = 8_192
@@ -15,7 +15,7 @@ package struct BlobBatch {
     private var header: (digest: BlobDigest, sizeBytes: Int)?
     private var pending: [UInt8] = []
 
-    /// Begins to read a body.
+    /// Creates a parser for one request or response body.
     package init() {}
 
     /// Whether the bytes so far end with a whole blob.
@@ -52,21 +52,21 @@ package struct BlobBatch {
 
 /// A blob with its tree, which a node uses to locate it and to check read access.
 package struct TreeBlob: Hashable, Sendable {
-    /// The tree's root, and the blob.
+    /// The digests of the tree's root and of the blob.
     package let tree, digest: BlobDigest
 
-    /// The size of both digests.
+    /// The size of the wire form: the tree's digest and the blob's.
     package static let sizeBytes = 2 * BlobDigest.sizeBytes
 
-    /// Names a blob.
+    /// Identifies a blob by its own digest and its tree's.
     package init(_ digest: BlobDigest, of tree: BlobDigest) {
         (self.tree, self.digest) = (tree, digest)
     }
 
-    /// Both digests, the tree's first.
+    /// The wire form: the tree's digest, then the blob's.
     package var bytes: [UInt8] { tree.bytes + digest.bytes }
 
-    /// Parses concatenated `bytes` values; `nil` if the last one is cut off.
+    /// Parses concatenated pairs of tree and blob digests; `nil` if the last pair is truncated.
     package static func list(in bytes: [UInt8]) -> [TreeBlob]? {
         var (reader, blobs) = (ByteReader(bytes), [TreeBlob]())
         while reader.remaining > 0 {

@@ -38,7 +38,7 @@ final class BlobCodec {
         return content[...]
     }
 
-    /// Compresses a few samples of large content, to skip compressing media and archives.
+    /// Whether samples of large content compress well; avoids compressing media and archives.
     private func looksCompressible(_ content: UnsafeRawBufferPointer) -> Bool {
         guard content.count >= 16 * Self.sampleCount * Self.sampleSizeBytes else { return true }
         return (0..<Self.sampleCount).contains { index in

@@ -27,7 +27,7 @@ package protocol BlobSource {
 }
 
 extension BlobSource {
-    /// Blobs are verified unless a source says otherwise.
+    /// `false` by default, so that each blob is verified against its digest.
     package var isTrusted: Bool { false }
 
     /// By default there is no cache, so every manifest page is read.

@@ -5,7 +5,7 @@ import Foundation
 ///
 /// It is GMAC with a fixed key, so it detects corruption, but not forgery.
 package struct Checksum {
-    /// The sum of all bytes so far.
+    /// The checksum of all bytes so far.
     package private(set) var value: UInt64 = 0
 
     /// Input may be split at multiples of this size without changing the checksum.
@@ -13,7 +13,7 @@ package struct Checksum {
     private static let key = SymmetricKey(data: [UInt8](repeating: 0, count: 16))
     private static let nonce = try? AES.GCM.Nonce(data: [UInt8](repeating: 0, count: 12))
 
-    /// Starts with some bytes.
+    /// Starts a checksum over `bytes`.
     package init(_ bytes: ArraySlice<UInt8> = []) { update(bytes) }
 
     /// Adds bytes.

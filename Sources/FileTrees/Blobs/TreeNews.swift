@@ -1,29 +1,31 @@
 package import Model
 
-/// A node's progress on a tree, shared so that peers can fetch it from each other.
+/// A node's progress in fetching a tree, shared so that peers can fetch blobs from each other.
 ///
-/// It is requested as a blob of a nonexistent tree, so an older node replies "missing".
+/// Peers request it as a blob of a nonexistent tree, so an older node simply replies "missing".
 package struct TreeNews: Equatable, Sendable {
     /// Whether the node stores the whole tree.
     package let isWhole: Bool
     /// Some of the other nodes that have asked about this tree.
     package let neighbours: [NodeID]
-    /// Digest prefixes of the blobs that the node received since the cursor, or sent if `isWhole`.
+    /// Digest prefixes of the tree's blobs that the node has received since the cursor; if
+    /// `isWhole`, of those that it has sent.
     package let keys: [UInt64]
     /// The cursor for the next request; the first request uses 0.
     package let cursor: UInt32
 
-    /// The maximum number of neighbours.
+    /// The most nodes listed in `neighbours`.
     package static let neighboursMax = 12
     /// The maximum number of blob keys (digest prefixes), enough for 40 GiB.
     package static let keysMax = 32_768
     /// The maximum encoded size.
     package static let sizeBytesMax = 8 * keysMax + 1_024
-    /// The fake tree digest that marks a blob request as one for `TreeNews`; the request's blob
-    /// field then holds the real tree, and its offset the cursor.
+    /// The fake tree digest that turns a blob request into a request for `TreeNews`.
+    ///
+    /// The request's blob field then holds the real tree's digest, and its offset holds the cursor.
     package static let root = BlobDigest(hashing: Array("tree news 1".utf8))
 
-    /// Makes news; the defaults are the state before the first request.
+    /// Creates a progress report on a tree; the defaults are the state before the first request.
     package init(
         isWhole: Bool = false, neighbours: [NodeID] = [], keys: [UInt64] = [], cursor: UInt32 = 0
     ) {

@@ -40,7 +40,7 @@ package final class ArrayEntryPacker {
         if content.count >= Self.pieceSizeBytes { try storeContent() }
     }
 
-    /// Stores the rest, and returns once the sink has taken the root.
+    /// Stores the remaining entries, and returns the tree once the sink has its root blob.
     package func finish() throws -> FileTree {
         try storeContent()
         return try builder.finish()

@@ -11,11 +11,11 @@ package final class ArrayEntryReader: Sendable {
         var content: [UInt8] = []
     }
 
-    /// Cached pages, oldest first.
+    /// The recently read files of array entries, oldest first.
     private let recent = Mutex<[Page]>([])
 
     private static let recentCountMax = 8
-    /// The size of the largest page that is cached.
+    /// The size limit for caching a file of array entries.
     private static let recentSizeBytesMax = 256 << 10
 
     /// Makes a reader.
@@ -30,7 +30,7 @@ package final class ArrayEntryReader: Sendable {
         return found
     }
 
-    /// Yields the entries of a chunk's members in order, holding one at a time; blocks.
+    /// Yields the entries of a chunk's array members in order, one in memory at a time; blocks.
     ///
     /// - Throws: `FileTreeError`, with `.invalidPath` if the tree has no entry for an index.
     package func read(
@@ -74,7 +74,7 @@ package final class ArrayEntryReader: Sendable {
     }
 }
 
-/// Picks the wanted entries out of the content of their pages.
+/// Extracts the requested array entries from the files that store them.
 private struct EntryPicker {
     /// The indices that are still to be found, in rising order.
     private(set) var wanted: ArraySlice<UInt32>
@@ -96,7 +96,7 @@ private struct EntryPicker {
         FileTreeError(.invalidPath, "the array has no entry for index \(index)")
     }
 
-    /// Starts a page; throws if the next wanted entry belonged on an earlier page.
+    /// Starts reading a file of array entries; throws unless it holds the next wanted entry.
     mutating func begin(_ path: TreePath) throws(FileTreeError) {
         guard let first = wanted.first else { return }
         guard path != page, path == nextPage, let place = ArrayEntries.location(of: first) else {

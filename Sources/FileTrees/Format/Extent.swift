@@ -11,7 +11,7 @@ struct Extent: Hashable, Sendable {
     var isWholeBlob: Bool { length == blobSizeBytes }
 }
 
-/// Writes extents, spelling out each blob once and referring to it by number afterwards.
+/// Encodes extents, writing each blob's digest once and referring to it by index afterwards.
 struct ExtentEncoder {
     private typealias Known = (blob: BlobDigest, sizeBytes: Int, number: UInt64)
 

@@ -1,6 +1,6 @@
 package import Model
 
-/// The entries of a tree in memory, from which other trees can be put together without reading data.
+/// A tree's entries in memory, from which new trees can be assembled without reading file data.
 package struct FileListing {
     /// An entry, and where its content is stored.
     package struct Item: Hashable, Sendable {
@@ -12,7 +12,7 @@ package struct FileListing {
     /// The entries by path.
     package var items: [TreePath: Item] = [:]
 
-    /// Lists nothing.
+    /// Creates an empty listing.
     package init() {}
 
     /// Lists a stored tree; reads only its pages.
@@ -47,9 +47,9 @@ package struct FileListing {
         items[path] = item
     }
 
-    /// Writes the manifest; the sink must have the data already.
+    /// Writes the listing as a tree's manifest; the sink must already have the files' data.
     ///
-    /// Missing folders are added, and what would lie below a file or a link is left out.
+    /// Missing parent folders are added, and entries below a file or link are omitted.
     package func write(into sink: some BlobSink) throws -> FileTree {
         let outlet = BlobOutlet(sink)
         defer { outlet.abandon() }

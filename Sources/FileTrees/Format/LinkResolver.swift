@@ -6,7 +6,7 @@ package struct LinkResolver {
     package struct Route: Hashable, Sendable {
         /// The resolved path, which need not exist.
         package var end: TreePath
-        /// The links on the way.
+        /// The symlinks that were followed while resolving the path.
         package var links: [TreePath]
     }
 
@@ -15,9 +15,10 @@ package struct LinkResolver {
 
     private let target: (TreePath) -> [UInt8]?
 
-    /// Makes a resolver; `target` reads the link at a path with resolved parents, or returns `nil`.
+    /// Creates a resolver that reads symlinks through `target`, which returns `nil` for non-links.
     ///
-    /// An absolute link target stays in the tree if it lies in `/work` or in one of `tops`.
+    /// `target` gets paths whose parents are already resolved. An absolute link target stays in the
+    /// tree if it lies in `/work` or in one of `tops`.
     init(tops: [String] = [], target: @escaping (TreePath) -> [UInt8]?) {
         self.target = { path in
             guard let text = target(path) else { return nil }
@@ -27,7 +28,7 @@ package struct LinkResolver {
         }
     }
 
-    /// Follows the links of a tree.
+    /// Creates a resolver for the symlinks in a tree.
     package init(_ manifest: TreeManifest, from source: some BlobSource, tops: [String] = []) throws
     {
         var targets: [TreePath: [UInt8]] = [:]

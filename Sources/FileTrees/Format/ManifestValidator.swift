@@ -24,7 +24,7 @@ struct ManifestValidator {
         }
     }
 
-    /// Checks a page against earlier pages; `PageSummary` has checked all after its first entry.
+    /// Validates a manifest page against earlier pages; `PageSummary` checks within a page.
     mutating func check(_ page: PageSummary) throws(FileTreeError) {
         if page.continuesFile { try checkIsInFile() }
         var rest = page.size
@@ -36,7 +36,7 @@ struct ManifestValidator {
         if let last = page.last { assume(last) }
     }
 
-    /// Resumes validation after an entry that is checked elsewhere, taking its parents as folders.
+    /// Resumes validation after `entry`, assuming that it is valid and its parents are folders.
     mutating func assume(_ entry: TreeEntry) {
         let lowest = entry.kind == .folder ? entry.path : entry.path.parent
         folders = sequence(first: lowest, next: \.parent).prefix { !$0.isRoot }.reversed()

@@ -1,6 +1,6 @@
 import Model
 
-/// Cuts a stream of records into pages, and ends with the root.
+/// Splits a stream of manifest records into pages, and finally writes the root blob.
 ///
 /// Where a page ends depends on a hash of the next path, so an edit changes only the page it is on.
 struct ManifestWriter {
@@ -10,7 +10,7 @@ struct ManifestWriter {
     private var total = TreeProgress()
     private var followsExtent = false
 
-    /// The fewest records of a page; a huge tree gets fuller pages, so that the root can list them all.
+    /// The minimum records per page; higher in a huge tree, so that the root can list all pages.
     private var recordCountMin: Int { pages.count < TreeLimits.pageCountMax / 4 ? 64 : 640 }
     /// The mean number of records (entries or further extents) per page.
     private static let cutPeriod: UInt64 = 128

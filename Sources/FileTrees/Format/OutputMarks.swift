@@ -1,15 +1,16 @@
 package import Model
 
-/// Marks which paths an attempt deleted, left unchanged or only carried over.
+/// Lists the paths that an attempt deleted, left unchanged, or output without writing them.
 ///
 /// The marks are a separate tree, since older releases accept no new entry kind. Each marked path
-/// is an empty file below its mark's folder.
+/// is an empty file below a folder for its kind of mark.
 package struct OutputMarks: Hashable, Sendable {
     /// The deleted input paths, topmost only.
     package var deleted: Set<TreePath> = []
-    /// The files, links and empty folders among the outputs that are as they were sent.
+    /// The files, links and empty folders among the outputs that are unchanged from the inputs.
     package var unchanged: Set<TreePath> = []
-    /// Outputs that the task did not write: a parent's files, or inputs with a new mode or time.
+    /// Outputs that the task did not write: a parent task's files, or inputs with a new mode or
+    /// time.
     ///
     /// They count as results, but a version that another chunk or rank wrote takes precedence.
     package var carried: Set<TreePath> = []
@@ -17,14 +18,14 @@ package struct OutputMarks: Hashable, Sendable {
     /// than `rewrittenMax`.
     package var rewritten: Set<TreePath> = []
 
-    /// The most paths in `rewritten`.
+    /// The most paths that are marked as `rewritten`.
     package static let rewrittenMax = 10_000
     private static let deletedFolder = TreePath(unchecked: Array("deleted".utf8))
     private static let unchangedFolder = TreePath(unchecked: Array("unchanged".utf8))
     private static let carriedFolder = TreePath(unchecked: Array("carried".utf8))
     private static let rewrittenFolder = TreePath(unchecked: Array("rewritten".utf8))
 
-    /// Marks nothing.
+    /// Creates an empty set of marks.
     package init() {}
 
     /// Reads stored marks, skipping kinds of mark that a later release added.
@@ -38,7 +39,7 @@ package struct OutputMarks: Hashable, Sendable {
         }
     }
 
-    /// Whether there is nothing to store.
+    /// Whether no path is marked, so that no marks need to be stored.
     package var isEmpty: Bool { deleted.isEmpty && unchanged.isEmpty && carried.isEmpty }
 
     /// Whether the task itself wrote this output's content.
@@ -55,7 +56,7 @@ package struct OutputMarks: Hashable, Sendable {
         return paths
     }
 
-    /// Stores the marks; equal ones give the same tree on every node.
+    /// Stores the marks as a tree; equal marks give the same tree on every node.
     package func write(into sink: some BlobSink) throws -> FileTree {
         var listing = FileListing()
         let kinds = [

@@ -1,11 +1,11 @@
 package import Model
 import Synchronization
 
-/// What a pass over a whole tree needs to know about one page of its manifest.
+/// A summary of one manifest page, with all that scans of a whole tree need from it.
 ///
-/// An edit changes few pages, so with a `PageCache` such a pass decodes only those.
+/// An edit changes few pages, so with a `PageCache` a scan decodes only the changed ones.
 struct PageSummary: Sendable {
-    /// A file that may be chosen for a `TreeSample`; those with the lowest `rank` are.
+    /// A candidate file for a `TreeSample`; the candidates with the lowest `rank` are chosen.
     typealias Candidate = (rank: Double, fingerprint: UInt64, weight: UInt64)
 
     /// The page's data blobs, each once.
@@ -65,9 +65,10 @@ package final class PageCache: Sendable {
         var recentSizeBytes = 0
     }
 
-    /// The fewest pages of a cached tree; smaller ones read quickly, and would evict useful pages.
+    /// The minimum page count for caching a tree; smaller trees are read quickly, and would evict
+    /// useful pages.
     static let treePageCountMin = 16
-    /// The memory limit of each of the two cache generations: about two million small files.
+    /// The memory limit of each half of the cache, recent and older: about two million small files.
     private static let sizeBytesMax = 16 << 20
 
     private let state = Mutex(Generations())
@@ -75,7 +76,7 @@ package final class PageCache: Sendable {
     /// Creates an empty cache.
     package init() {}
 
-    /// The data blobs of a page, if it is known.
+    /// The data blobs that a manifest page refers to; `nil` if the page is not cached.
     package func dataBlobs(inPage page: BlobDigest) -> [BlobDigest]? {
         state.withLock { $0.recent[page] ?? $0.older[page] }?.blobs.map(\.digest)
     }

@@ -3,10 +3,10 @@ package struct PathTally: Hashable, Sendable {
     private var first: [UInt8]?
     private var count = 0
 
-    /// How many bytes of the end of a path are shown.
+    /// The most bytes of a path that a message shows; a longer path loses its beginning.
     private static let shownSizeBytesMax = 48
 
-    /// Begins with no path.
+    /// Creates an empty tally.
     package init() {}
 
     /// Counts a path.

@@ -20,9 +20,9 @@ package struct TreeBrowser: Sendable {
         self.fetch = fetch
     }
 
-    /// Moves on to a path; `nil` if the tree has no such entry.
+    /// Advances to the entry at `path`; `nil` if the tree has none.
     ///
-    /// A file's content follows, from `nextContent`. The browser only moves forward.
+    /// Read a file's content with `nextContent` afterwards. The browser only moves forward.
     package mutating func find(_ path: TreePath) async throws -> TreeEntry? {
         guard let entry = try await nextEntry(where: { $0 >= path }), entry.path == path else {
             return nil
@@ -31,7 +31,7 @@ package struct TreeBrowser: Sendable {
         return try await rest.sized(entry)
     }
 
-    /// Up to `limit` of the entries directly in a folder, after the one with the name `after`.
+    /// Up to `limit` direct children of a folder, starting after the child called `name`.
     package mutating func entries(
         in folder: TreePath, after name: [UInt8]?, limit: Int
     ) async throws -> [TreeEntry] {
@@ -74,7 +74,7 @@ package struct TreeBrowser: Sendable {
         return extent
     }
 
-    /// Seeks past the first entry that meets a monotonic condition, and returns it.
+    /// Consumes and returns the first entry whose path meets `isReached`, which must be monotonic.
     private mutating func nextEntry(where isReached: (TreePath) -> Bool) async throws -> TreeEntry?
     {
         func isWanted(_ record: ManifestRecord) -> Bool {
@@ -83,7 +83,7 @@ package struct TreeBrowser: Sendable {
         records = records.drop { !isWanted($0) }
         var (low, high) = (page + 1, records.isEmpty ? pages.count : page + 1)
         if records.isEmpty { page = pages.count }
-        // The next page is the likeliest, so it is tried first.
+        // Binary-search the manifest pages, starting with the next one, which is the likeliest.
         var probe = low
         while low < high {
             // Skip pages in the middle of a large file: they have no entry to compare.

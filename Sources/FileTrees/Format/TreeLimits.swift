@@ -1,4 +1,4 @@
-/// The bounds of a file tree.
+/// The size and count limits of a file tree.
 package enum TreeLimits {
     /// The maximum number of files, folders and links in a task's inputs or outputs.
     package static let entryCountMax: UInt64 = 2_000_000
@@ -19,6 +19,6 @@ package enum TreeLimits {
     static let nameSizeBytesMax = 255
     /// The page limit: as many digests as fit in the root blob.
     static let pageCountMax = 131_000
-    /// Permissions and the sticky bit; set-ID bits are dropped.
+    /// The mode bits that a tree stores: permissions and the sticky bit, but no set-ID bits.
     static let modeMask: UInt32 = 0o1777
 }

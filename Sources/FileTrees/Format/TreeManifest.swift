@@ -1,24 +1,24 @@
 package import Model
 
-/// The root of a tree: its totals, and the pages that list its entries.
+/// The root of a tree: its entry count and total size, and the pages that list its entries.
 ///
-/// The root's content is `MTR`, a version, the two totals and the pages' digests.
+/// The root blob holds the magic `MTR`, a version, those two totals and the pages' digests.
 package struct TreeManifest: Sendable {
     /// The root's digest and stated totals, which every full read verifies.
     package let tree: FileTree
-    /// The pages, in order.
+    /// The digests of the manifest's pages, in order.
     package let pages: [BlobDigest]
 
     private static let mark = Array("MTR".utf8)
     private static let version: UInt8 = 1
 
-    /// Fetches and reads a root.
+    /// Fetches a tree's root blob, and decodes the manifest from it.
     package init(root: BlobDigest, from source: some BlobSource) throws {
         source.expect([root])
         try self.init(content: BlobCodec().decode(source.verifiedBlob(root)), digest: root)
     }
 
-    /// Reads a root from its stored bytes.
+    /// Decodes a manifest from the stored bytes of its root blob.
     package init(rootBlob: [UInt8]) throws(FileTreeError) {
         try self.init(content: BlobCodec().decode(rootBlob), digest: BlobDigest(hashing: rootBlob))
     }
@@ -112,7 +112,8 @@ package struct TreeManifest: Sendable {
         return try reader.blobsToFetch { $0.path == path }
     }
 
-    /// Reads one file from an offset until `body` returns `false`; returns whether the file exists.
+    /// Streams a file to `body` from an offset until `body` returns `false`; the result is whether
+    /// the file exists.
     @discardableResult
     package func readFile(
         _ path: TreePath, offset: UInt64 = 0, from source: some BlobSource,

@@ -137,6 +137,6 @@ extension UInt8 {
 }
 
 extension TreePath {
-    /// The folder of a task's inputs and outputs that holds the paths from its submitter's home.
+    /// The folder in a task's inputs and outputs that stands for the submitter's home directory.
     package static let taskHome = TreePath(unchecked: Array(TaskFiles.homeFolder.utf8))
 }

@@ -79,7 +79,7 @@ struct TreeReader {
         return records
     }
 
-    /// Checks the totals after the last page.
+    /// Validates the tree's entry count and total size after the last manifest page.
     func finish() throws {
         try validator?.finish()
     }
@@ -135,7 +135,8 @@ struct TreeReader {
     }
 }
 
-/// An LRU blob cache; eviction depends only on the extents, so two instances stay in step.
+/// An LRU cache of blobs; eviction depends only on the sequence of extents, so the prefetch plan
+/// can predict the reader's cache.
 private struct RecentBlobs<Value> {
     private var slots: [(extent: Extent, value: Value)] = []
 
@@ -147,7 +148,7 @@ private struct RecentBlobs<Value> {
             if index != slots.count - 1 { slots.append(slots.remove(at: index)) }
             return slots[slots.count - 1].value
         }
-        // Evict a large file's blob first: it recurs only back to back, as in runs of zeros.
+        // Evict a large file's blob first: it is reused only consecutively, as in runs of zeros.
         if slots.last?.extent.isWholeBlob == true { slots.removeLast() }
         var sizeBytes = slots.reduce(extent.blobSizeBytes) { $0 + $1.extent.blobSizeBytes }
         while sizeBytes > Self.sizeBytesMax || slots.count >= Self.countMax {

@@ -8,7 +8,7 @@ struct GitFolder {
     /// The size limit for reading one of Git's own text files.
     private static let textSizeBytesMax = 16 << 20
 
-    /// Follows a `.git`, which in worktrees and submodules is a file that says where to look.
+    /// Finds the Git folder for a `.git`, which in worktrees and submodules is a pointer file.
     init?(at entry: [UInt8]) {
         var target = entry
         if let text = Self.text(at: entry) {
@@ -21,7 +21,7 @@ struct GitFolder {
         self.path = path
     }
 
-    /// The folder with a linked worktree's objects, branches and config; otherwise `nil`.
+    /// The Git folder with a linked worktree's objects, branches and config; `nil` if not linked.
     var commonPath: [UInt8]? {
         Self.text(at: path + "/commondir".utf8).flatMap {
             Self.resolved(Self.path(in: $0[...], from: path))

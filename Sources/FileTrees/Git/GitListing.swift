@@ -1,4 +1,4 @@
-/// The paths that `git ls-files` lists in a folder, and the folders that lead to them.
+/// The paths that `git ls-files` lists in a folder, and their parent folders.
 struct GitListing: Sendable {
     /// How a path is listed.
     enum Kind {
@@ -30,7 +30,7 @@ struct GitListing: Sendable {
 
     var isEmpty: Bool { kinds.isEmpty }
 
-    /// How a path is listed; `nil` if it is not.
+    /// How Git's file list includes a path, directly or as a parent folder; `nil` if it does not.
     func kind(of names: ArraySlice<ArraySlice<UInt8>>) -> Kind? {
         var path: [UInt8] = []
         for name in names {

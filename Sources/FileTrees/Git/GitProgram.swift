@@ -5,7 +5,7 @@ struct GitProgram: Sendable {
     private let path: String
     private var environment: [String: String]
 
-    /// The variables that describe one repository, and that Git itself drops for a submodule.
+    /// The environment variables that select a repository; Git itself unsets them for a submodule.
     private static let repositoryVariables = [
         "GIT_DIR", "GIT_WORK_TREE", "GIT_IMPLICIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDEX_FILE",
         "GIT_OBJECT_DIRECTORY", "GIT_ALTERNATE_OBJECT_DIRECTORIES", "GIT_PREFIX", "GIT_CONFIG",

@@ -1,6 +1,6 @@
 /// Keeps credentials out of a Git folder that is uploaded automatically.
 enum GitSecrets {
-    /// The `.git` entries to upload: those that queries need, as reflogs or hooks may hold tokens.
+    /// The `.git` entries that Git queries need; others, like reflogs or hooks, may hold secrets.
     private static let neededNames: Set = [
         "HEAD", "ORIG_HEAD", "MERGE_HEAD", "annex", "commondir", "config", "config.worktree",
         "gitdir",

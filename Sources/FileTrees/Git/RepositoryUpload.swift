@@ -11,13 +11,13 @@ package struct RepositoryUpload {
         let omitted: [[UInt8]]
     }
 
-    /// The destination of the `.git` that the user named.
+    /// The path in the tree of the `.git` that the user asked to upload.
     private let home: TreePath
     /// Set if `.git` is sent implicitly with a project; credentials are then removed.
     private let project: IgnoreContext?
     private var places: [Place] = []
     private var sources: [PackSource] = []
-    /// The folders whose settings and alternates are rewritten already.
+    /// The Git folders whose config and `info/alternates` are already rewritten for the upload.
     private var adapted: Set<[UInt8]> = []
 
     /// Adds the folders that each `.git` source refers to, and nested repositories.
@@ -72,7 +72,7 @@ package struct RepositoryUpload {
         (self.home, self.project) = (home, project)
     }
 
-    /// The `.git` entries of sent folders, except repositories that are sent whole anyway.
+    /// Finds the `.git` entries in uploaded folders, except those already uploaded in full.
     private static func nestedRepositories(in sources: [PackSource]) throws -> [Place] {
         var found: [Place] = []
         try MergedWalk(sources, isUntrusted: false).run { item in
@@ -110,7 +110,7 @@ package struct RepositoryUpload {
         return destination
     }
 
-    /// Where a local folder is in the tree; sends it if it is not there yet.
+    /// Returns a local folder's path in the tree, first adding the folder to the upload if needed.
     private mutating func place(_ local: [UInt8], omitting names: [String] = []) throws -> TreePath
     {
         for place in places where (local + [.slash]).starts(with: place.local + [.slash]) {
@@ -158,7 +158,7 @@ package struct RepositoryUpload {
         try addAlternates(of: folder + [.slash] + objects, at: destination.appending(objects[...]))
     }
 
-    /// Sends the alternates that an object store borrows from.
+    /// Uploads the other object stores that a Git object store lists in `info/alternates`.
     private mutating func addAlternates(of objects: [UInt8], at destination: TreePath) throws {
         let name = Array("info/alternates".utf8)
         let local = objects + [.slash] + name

@@ -1,8 +1,8 @@
 import Model
 
-/// The patterns of `--download`, relative to the top of a tree.
+/// The patterns of `--download`, relative to the root of a tree.
 ///
-/// A folder that matches brings everything below it. Wildcards also match a leading dot.
+/// A matching folder selects everything below it. Wildcards also match a leading dot.
 package struct DownloadGlobs: Sendable {
     private struct Pattern {
         let text: String
@@ -56,7 +56,7 @@ package struct DownloadGlobs: Sendable {
         }
     }
 
-    /// The part of a pattern before its first name with a wildcard.
+    /// A pattern's leading path components, before the first that contains a wildcard.
     package static func literalStart(of pattern: TreePath) -> TreePath {
         pattern.names.prefix { !$0.contains(where: #"*?[\"#.utf8.contains) }
             .reduce(.root) { $0.appending($1) }

@@ -12,7 +12,7 @@ package enum Exclusion: Sendable {
     case build
     /// A cache folder, which programs regenerate.
     case cache
-    /// Git ignores the entry, and the user may not read it.
+    /// Git ignores the entry, and the user lacks permission to read it.
     case unreadable
 
     private static let cacheNames: Set = ["__pycache__", ".ipynb_checkpoints", ".tox", ".nox"]
@@ -32,6 +32,6 @@ package enum Exclusion: Sendable {
         }
     }
 
-    /// Whether a project's task gets an empty folder in the entry's place, to write into.
+    /// Whether the excluded folder is sent empty, so that a project's task can write into it.
     var leavesFolder: Bool { self == .rule || self == .build }
 }

@@ -1,4 +1,4 @@
-/// Decides which entries of a folder Git keeps, by `git ls-files` or else by ignore files.
+/// Decides which entries Git does not ignore, from `git ls-files` or else from ignore files.
 ///
 /// Git lists neither folders nor special files, so the ignore files always decide for those.
 struct GitRules {
@@ -42,12 +42,12 @@ struct GitRules {
         isIgnored = false
     }
 
-    /// How Git lists a path; `nil` if it does not, or gave no list.
+    /// How Git's file list includes a path; `nil` if the path is absent or there is no list.
     func listedKind(of names: [ArraySlice<UInt8>]) -> GitListing.Kind? {
         listing.flatMap { $0.paths.kind(of: names[$0.depth...]) }
     }
 
-    /// Whether an entry of the current folder is kept.
+    /// Whether Git keeps an entry of the current folder, that is, does not ignore it.
     func keeps(_ names: [ArraySlice<UInt8>], kind: TreeEntryKind?) -> Bool {
         if listedKind(of: names) != nil { return true }
         if listing != nil, kind == .file || kind == .link { return false }

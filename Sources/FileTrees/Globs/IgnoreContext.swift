@@ -26,9 +26,9 @@ package final class IgnoreContext: Hashable, Sendable {
     /// The most excluded entries that are recorded.
     private static let exclusionCountMax = 100_000
 
-    /// Takes Git and its config from an environment; `warn` gets each warning once.
+    /// Finds Git and its config through `environment`; `warn` is called once per distinct warning.
     ///
-    /// With `projectPaths` the folder is a project, which also sends Git-ignored files.
+    /// With `projectPaths` the folder is a project, so Git-ignored files are sent too.
     package init(
         environment: [String: String], projectPaths: [String]? = nil,
         warn: @escaping @Sendable (String) -> Void
@@ -42,7 +42,7 @@ package final class IgnoreContext: Hashable, Sendable {
     /// Whether the folder is a project, so Git-ignored files are sent too.
     package var isProject: Bool { projectPaths != nil }
 
-    /// What the walks so far have left out.
+    /// The paths that this upload's folder walks have excluded so far, with the reasons.
     package var exclusions: [TreePath: Exclusion] { excluded.withLock { $0 } }
 
     func note(_ path: TreePath, _ cause: Exclusion) {
@@ -91,7 +91,8 @@ package final class IgnoreContext: Hashable, Sendable {
         let bases = [environment["XDG_CONFIG_HOME"], environment["HOME"].map { "\($0)/.config" }]
         let base = bases.compactMap { $0 }.first { !$0.isEmpty }
         var answer = Answer(excludesPath: base.map { Array("\($0)/git/ignore".utf8) })
-        // Ignore a lone GIT_DIR, as Git hooks set: it would make any subfolder the work tree root.
+        // In a repository, ignore GIT_DIR without GIT_WORK_TREE, which is how Git hooks run: it
+        // would make any subfolder the root of the work tree.
         let isNamed =
             isTop && environment["GIT_DIR"] != nil
             && (environment["GIT_WORK_TREE"] != nil || !isInRepository)

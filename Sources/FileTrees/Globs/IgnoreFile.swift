@@ -29,7 +29,7 @@ struct IgnoreFile: Sendable {
 
     static let sizeBytesMax = 16 << 20
 
-    /// Reads a file as Git does.
+    /// Parses an ignore file by Git's rules.
     init(_ bytes: [UInt8], depth: Int) {
         let text = bytes.dropFirst(bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0)
         self.init(lines: text.split(separator: .newline), depth: depth)
@@ -98,7 +98,7 @@ struct IgnoreFile: Sendable {
 }
 
 extension [IgnoreFile] {
-    /// Whether the path is ignored, by the last ignore file with a matching rule; else `nil`.
+    /// Whether the last ignore file with a matching rule ignores the path; `nil` if none matches.
     func verdict(on names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool? {
         for file in reversed() {
             if let verdict = file.verdict(on: names, isFolder: isFolder) { return verdict }

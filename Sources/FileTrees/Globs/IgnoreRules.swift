@@ -2,9 +2,9 @@ import Glibc
 
 /// Decides which entries `--here` sends: by `.magpieignore` first, then by Git's rules.
 ///
-/// In a project, Git-ignored files are sent too, and only marked as data.
+/// In a project, Git-ignored files are sent too, but are flagged as ignored.
 struct IgnoreRules {
-    /// What is done with an entry.
+    /// The ignore rules' decision about an entry.
     enum Verdict: Equatable {
         case send
         /// Send the entry although Git ignores it, because the folder is a project.
@@ -29,9 +29,9 @@ struct IgnoreRules {
     private var files: [IgnoreFile] = []
     private var git: GitRules
     private var rest = Rest.whatGitKeeps
-    /// The absolute path of the folder.
+    /// The absolute path of the walk's current folder.
     private var path: [UInt8]
-    /// The current folder's path components, from where the rules start.
+    /// The current folder's path components, relative to the topmost folder whose rules apply.
     private var names: [ArraySlice<UInt8>] = []
 
     static let ownName = ".magpieignore"
@@ -83,7 +83,7 @@ struct IgnoreRules {
         files.insert(IgnoreFile(lines: lines, depth: names.count), at: 0)
     }
 
-    /// Moves into a subfolder that is sent or searched.
+    /// Enters a subfolder during the walk, and loads its ignore rules.
     mutating func enter(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
         move(into: name)
         // A folder with files that the outer repository tracks is not a nested repository.
@@ -100,7 +100,7 @@ struct IgnoreRules {
         try load()
     }
 
-    /// Decides about an entry of the current folder.
+    /// Applies the ignore rules to an entry of the current folder.
     mutating func verdict(on name: ArraySlice<UInt8>, kind: TreeEntryKind?) -> Verdict {
         names.append(name)
         defer { names.removeLast() }
@@ -154,7 +154,7 @@ struct IgnoreRules {
 
     /// Adds the ignore files of the current folder.
     private mutating func load() throws(FileTreeError) {
-        // Git does not follow a link to its ignore file.
+        // Like Git, don't follow a `.gitignore` that is a symlink.
         if rest == .whatGitKeeps, let bytes = try content(of: ".gitignore", follows: false) {
             if bytes.contains(0) {
                 context?.warn(

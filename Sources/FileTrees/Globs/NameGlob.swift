@@ -23,7 +23,7 @@ struct NameGlob: Sendable {
         }
     }
 
-    /// Backtracks only to the latest `*`, so the time is O(pattern length × name length).
+    /// Whether `name` matches; backtracks only to the latest `*`, for O(pattern × name) time.
     func matches(_ name: ArraySlice<UInt8>) -> Bool {
         if let lastByte, name.last != lastByte { return false }
         var (token, position) = (0, name.startIndex)

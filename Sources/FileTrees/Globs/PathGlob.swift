@@ -12,7 +12,7 @@ struct PathGlob: Sendable {
             let isAnyDepth = name.count >= 2 && name.allSatisfy { $0 == .anyRun }
             segments.append(isAnyDepth ? nil : NameGlob(Array(name), isUnicode: isUnicode))
         }
-        // At the end, `**` matches what is inside a folder but not the folder.
+        // A trailing `**` matches a folder's contents, but not the folder itself.
         if case .some(.none) = segments.last {
             segments.append(NameGlob([.anyRun], isUnicode: isUnicode))
         }

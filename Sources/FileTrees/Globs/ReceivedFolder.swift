@@ -3,7 +3,7 @@ import Model
 
 /// The `/work` of a head job, whose received files count as tracked by Git.
 struct ReceivedFolder: Sendable {
-    /// The folder's path: `/work`, or the project's original path if it was reached through that.
+    /// The folder's path: `/work`, or the project's original path where that is the same folder.
     let path: [UInt8]
     /// A time after the files were unpacked, and before the program began.
     private let creation: timespec
@@ -34,7 +34,7 @@ struct ReceivedFolder: Sendable {
         return (changed.tv_sec, changed.tv_nsec) <= (creation.tv_sec, creation.tv_nsec)
     }
 
-    /// Whether a folder may hold received files; a mount or an environment does not.
+    /// Whether a folder may hold the head job's input files; mounts and Python environments do not.
     func mayHave(below folder: [UInt8]) -> Bool {
         Self.status(folder)?.st_dev == Self.status(path)?.st_dev
             && Self.environmentMarks.allSatisfy { Self.status(folder + [.slash] + $0.utf8) == nil }

@@ -1,8 +1,8 @@
 /// Applies the ignore rules in a task's folder to the entries of one walk, in walk order.
 ///
-/// The rules are those of `--here`, with inputs treated as tracked files: never ignored. Unlike
-/// `IgnoreRules` this follows no link and reads nothing outside the folder, since a task controls
-/// it. A `.git` is kept whole, since a partial one is corrupt.
+/// The rules are those of `--here`, with inputs treated as tracked files: never ignored. It follows
+/// no link and reads nothing outside the folder, since the task controls the folder's content. A
+/// `.git` is kept whole, since a partial one is corrupt.
 package final class WorkRules {
     /// The default for entries that no `.magpieignore` rule matches.
     private enum Rest {
@@ -20,7 +20,7 @@ package final class WorkRules {
         var roomBytes = WorkRules.sizeBytesMax
     }
 
-    /// The first entries that were left out, except bytecode.
+    /// The first few paths that the ignore rules excluded, not counting Python bytecode.
     package private(set) var ignored: [TreePath] = []
 
     private var levels: [Level] = []
@@ -29,12 +29,12 @@ package final class WorkRules {
 
     /// The maximum length of `ignored`.
     package static let ignoredCountMax = 64
-    /// The total size limit of the ignore files for one entry; a file beyond it is skipped.
+    /// The total size limit of the ignore files that apply to a path; excess files are skipped.
     package static let sizeBytesMax = 256 << 10
 
     private static let gitName = ".gitignore"
 
-    /// Prepares for a walk.
+    /// Loads the ignore rules for one walk of a task's folder.
     ///
     /// - Parameters:
     ///   - folder: The task's own files: all, or the upper folder of an overlay.
@@ -93,7 +93,7 @@ package final class WorkRules {
         return .skip
     }
 
-    /// Adds a folder's ignore files; returns whether its `.gitignore` ignores itself, as a venv's does.
+    /// Loads a folder's ignore files; `true` if its `.gitignore` ignores itself, as in a venv.
     @discardableResult
     private func enter(_ folder: Level) -> Bool {
         var level = folder
@@ -121,7 +121,7 @@ package final class WorkRules {
             guard status.kind == .file, status.sizeBytes <= level.roomBytes,
                 let file = folder.openFile(name)
             else { return nil }
-            // A metacopy holds only attributes; the content is in the input layer.
+            // An overlayfs metacopy has only attributes; read the content from the input layer.
             if file.has(OverlayChanges.metacopy) { continue }
             level.roomBytes -= Int(status.sizeBytes)
             return file.read(count: Int(status.sizeBytes))

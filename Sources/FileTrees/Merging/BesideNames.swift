@@ -11,7 +11,8 @@ struct BesideNames {
         self.suffix = suffix.utf8.prefix(128).filter { $0 != .slash && $0 != 0 }
     }
 
-    /// The names to try; a journal first tries its database's new name, as in `db.task-wal`.
+    /// The names to try for a conflict copy; a journal's first follows its renamed database, as in
+    /// `db.task-wal`.
     func candidates(for name: [UInt8], in folder: OutputFolder) -> some Sequence<[UInt8]> {
         let following = self.name(following: name, in: folder)
         return (0...Self.countMax).lazy.compactMap { [suffix] number -> [UInt8]? in

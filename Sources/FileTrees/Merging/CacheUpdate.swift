@@ -24,10 +24,11 @@ final class CacheUpdate {
         written?.add(extent)
     }
 
-    /// Records the file status of the current entry, once written under its own name.
+    /// Records the current entry's new status, after the merge has written it under its own name.
     func replace(with status: FileStatus) {
         guard var stamp = written.take() else { return }
-        // Trust the stamp only if mtime and ctime differ, or an edit in this tick would go unseen.
+        // Trust the stamp only if mtime and ctime differ; otherwise an edit within the same clock
+        // tick would go unseen.
         let distance = status.modifiedNanoseconds.subtractingReportingOverflow(
             status.changedNanoseconds)
         let isDistinct =

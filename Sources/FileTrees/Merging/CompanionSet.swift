@@ -8,19 +8,22 @@ struct CompanionSet {
         let suffix: [UInt8]
         let status: FileStatus
 
-        /// Whether this is a journal; unlike a stale index, a stale journal corrupts data.
+        /// Whether this is a database journal, which corrupts data if stale, unlike an index file.
         var isJournal: Bool { suffix.first == UInt8(ascii: "-") }
     }
 
     static let journalSuffixes = ["-wal", "-shm", "-journal"].map { Array($0.utf8) }
     private static let suffixes = journalSuffixes + [".bai", ".csi", ".tbi"].map { Array($0.utf8) }
 
-    /// The companions that exist.
+    /// The companion files, such as database journals, that exist beside the main file.
     let companions: [Companion]
     private let main: (name: [UInt8], status: FileStatus)
     private let folder: Descriptor
 
-    /// Finds the set that this file is or would be in; `nil` without a main file or a companion.
+    /// Finds the main file and companions, such as a database and its journals, that `name` belongs
+    /// to.
+    ///
+    /// The result is `nil` if the main file is missing, or if `name` is a file without companions.
     init?(around name: [UInt8], in folder: Descriptor) {
         func status(of name: [UInt8]) -> FileStatus? {
             folder.status(of: FileName(name)).flatMap { $0.kind == .file ? $0 : nil }
@@ -36,13 +39,13 @@ struct CompanionSet {
         (main, self.folder) = ((mainName, mainStatus), folder)
     }
 
-    /// Splits a companion's name into main name and suffix; `nil` for any other name.
+    /// Splits a companion file's name, such as `db-wal`, into main name and suffix; else `nil`.
     static func split(_ name: [UInt8]) -> (main: [UInt8], suffix: [UInt8])? {
         suffixes.first { name.count > $0.count && name.suffix($0.count).elementsEqual($0) }
             .map { (Array(name.dropLast($0.count)), $0) }
     }
 
-    /// Whether one of the files has changed, or a program holds a lock on it.
+    /// Whether the main file or a companion has changed, or is locked by a program.
     func isInUse(isUnchanged: (FileStatus) -> Bool) -> Bool {
         ([main] + companions.map { ($0.name, $0.status) }).contains {
             !isUnchanged($0.status) || Self.isLocked($0.name, in: folder)
@@ -61,7 +64,8 @@ struct CompanionSet {
 }
 
 extension TreePath {
-    /// The main file of this companion, such as a journal's database; otherwise `nil`.
+    /// The main file that this companion file belongs to, such as a journal's database; `nil` if
+    /// this is not a companion file.
     package var mainFile: TreePath? {
         CompanionSet.split(name).map { parent.appending($0.main[...]) }
     }
@@ -69,15 +73,15 @@ extension TreePath {
     /// Whether this is named like a database journal, which normal use creates and deletes.
     package var isJournal: Bool { CompanionSet.split(name)?.suffix.first == UInt8(ascii: "-") }
 
-    /// The database of this journal, going by its name.
+    /// The path of this journal's database, judged by name; `nil` if this is not a journal.
     package var database: TreePath? { isJournal ? mainFile : nil }
 
-    /// The paths that this database's journals would have.
+    /// The paths of the possible journal files of the database at this path.
     package var journals: [TreePath] {
         CompanionSet.journalSuffixes.map { TreePath(unchecked: bytes + $0) }
     }
 
-    /// Whether this is a journal with data; readers leave only empty ones and `-shm` files.
+    /// Whether this is a database journal with data, not an empty or `-shm` file left by a reader.
     package func holdsRows(sizeBytes: UInt64) -> Bool {
         isJournal && sizeBytes > 0 && !bytes.suffix(4).elementsEqual("-shm".utf8)
     }

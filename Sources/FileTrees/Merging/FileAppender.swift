@@ -12,7 +12,8 @@ package struct FileAppender {
         (reader, self.options) = (ItemReader(source), options)
     }
 
-    /// Extends the files that a merge would replace; that merge then finds them identical.
+    /// Appends the new data to local files that have grown in the tree, so that the following merge
+    /// finds them identical and need not replace them.
     package static func extend(
         _ manifest: TreeManifest, from source: some BlobSource, in path: String,
         options: MergeOptions
@@ -37,7 +38,8 @@ package struct FileAppender {
         }
     }
 
-    /// Extends one file, which is known to begin with the extents `known`; returns whether it could.
+    /// Appends the rest of `item` to a local file that begins with the extents `known`; returns
+    /// whether that succeeded.
     mutating func extend(_ path: [UInt8], to item: FileListing.Item, known: [Extent] = []) throws
         -> Bool
     {
@@ -66,7 +68,7 @@ package struct FileAppender {
         return true
     }
 
-    /// The status of the local file if it may be appended to; database journals never may.
+    /// The local file's status if data may be appended to it; always `nil` for a database journal.
     private func shorterVersion(of entry: TreeEntry, at path: [UInt8]) -> FileStatus? {
         guard let status = Descriptor.workingDirectory.status(of: FileName(path)),
             status.kind == .file, status.sizeBytes < entry.sizeBytes, !entry.path.isJournal,

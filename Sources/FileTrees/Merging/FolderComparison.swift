@@ -5,17 +5,17 @@ import Glibc
 ///
 /// It follows no link.
 package final class FolderComparison {
-    /// The differences; each list is sorted by path.
+    /// The differences between the local folder and the run's files; each list is sorted by path.
     package struct Findings: Hashable, Sendable {
         /// Paths that the task deleted but that still exist locally.
         package var staying: [TreePath] = []
-        /// Files that the task deleted, and that were moved to `place`.
+        /// Local files that were moved to the backup folder `place`, as the task deleted them.
         package var moved: [TreePath] = []
         /// The backup folder, in `.magpie/replaced`.
         package var place = ""
-        /// The topmost local paths that were not uploaded, but where an output overwrote a file.
+        /// The topmost local paths that were not uploaded, yet had a file overwritten by an output.
         package var unsent: [TreePath] = []
-        /// Files from older downloads, in folders that were not sent and that the task recreated.
+        /// Files left by older downloads in unsent folders that the task has recreated.
         package var leftovers: [TreePath] = []
     }
 
@@ -48,7 +48,7 @@ package final class FolderComparison {
     private var searchedCount = 0
     private var findings = Findings()
 
-    /// Describes a run.
+    /// Creates a comparison of a local folder with the results of one run.
     ///
     /// - Parameters:
     ///   - folder: The local folder that stands for `/work`.
@@ -118,8 +118,8 @@ package final class FolderComparison {
         unsent.insert(top)
     }
 
-    /// The inputs that the task left unchanged but the user has deleted locally, and the folders
-    /// that hold nothing else.
+    /// The paths that the user deleted locally among the inputs that the task left unchanged, plus
+    /// the folders that contain only those paths.
     func removedHere(_ marks: OutputMarks, in manifest: TreeManifest, from source: some BlobSource)
         throws -> Set<TreePath>
     {
@@ -155,7 +155,7 @@ package final class FolderComparison {
 
     // MARK: Deletions
 
-    /// Applies a task's deletion; returns the topmost paths that were not removed.
+    /// Removes a local path that the task deleted; returns the topmost paths that had to stay.
     private func remove(_ path: TreePath, in parent: OutputFolder)
         throws(FileTreeError) -> [TreePath]
     {
@@ -189,18 +189,18 @@ package final class FolderComparison {
         return unlinkat(parent.descriptor, name.text, AT_REMOVEDIR) == 0 ? [] : [path]
     }
 
-    /// Whether a path is in a `.git` that was not downloaded, so must not be deleted.
+    /// Whether a path must be kept because it lies in a `.git` that was not downloaded.
     ///
-    /// In a downloaded `.git`, deletions apply, to remove stale refs.
+    /// In a downloaded `.git`, the task's deletions apply, to remove stale refs.
     private func liesInUncopiedRepository(_ path: TreePath) -> Bool {
         sequence(first: path) { $0.isRoot ? nil : $0.parent }.contains {
             $0.name == LocalOnlyFolder.gitName && !written.contains($0.stableHash)
         }
     }
 
-    /// Whether this is a journal or other companion of a remaining file, so may hold local work.
+    /// Whether `path` is a companion file, such as a journal, whose main file still exists.
     ///
-    /// The merge already moved the companions of files that it replaced.
+    /// It may then hold local work. The merge has already moved the companions of replaced files.
     private func belongsToStayingFile(_ path: TreePath, in parent: OutputFolder) -> Bool {
         guard let main = path.mainFile, path.isJournal || written.contains(main.stableHash)
         else { return false }
@@ -220,7 +220,7 @@ package final class FolderComparison {
     private func wasSent(_ status: FileStatus) -> Bool {
         var movedLink = movedFiles[status.inode]
         movedLink?.changedNanoseconds = status.changedNanoseconds
-        // `InterimFiles` may have replaced the file, and put it back.
+        // Live sync may have replaced and then restored the file, so also accept that as sent.
         return movedLink == status || origins.wasSent(status)
             || origins.wasDownloaded(status, by: FileOrigins.uploadAuthor)
     }

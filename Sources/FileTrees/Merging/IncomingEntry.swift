@@ -9,7 +9,7 @@ struct IncomingEntry {
     let access: LocalAccess?
     /// Hashes the file's content or the link's target, if the merge has a history.
     var hasher: BlobHasher?
-    /// The conflict to report if a local entry of another kind has the name.
+    /// The conflict to report if a local entry of another kind already has this entry's name.
     let obstacle: MergeConflict.Reason
 
     var content: MergeHistory.Content? {

@@ -7,7 +7,7 @@ import Model
 /// merging the final results works as if no interim file had been written. A writer is a task, a
 /// rank or a chunk; all must have the same `MergeOptions.author`.
 package final class InterimFiles {
-    /// An entry that was written.
+    /// A file, folder or link that live sync has written locally.
     private struct Record {
         var item: FileListing.Item
         var attempt: String?
@@ -45,10 +45,11 @@ package final class InterimFiles {
     /// Starts with no files; `origins` must be the one in each merge's options.
     package init(_ origins: FileOrigins) { self.origins = origins }
 
-    /// The tasks, ranks or chunks that have interim files in the local folder.
+    /// The tasks, ranks or chunks whose files live sync has written and can still undo.
     package var openWriters: Set<Int> { Set(writers.values) }
 
-    /// Describes the files newly held back until their task ends, because of a local conflict.
+    /// A summary of the files that live sync has held back since the last call; they conflict with
+    /// local files, and so wait until their task ends.
     package func takeWithheld() -> String? {
         defer { untold = PathTally() }
         return untold.text
@@ -98,7 +99,8 @@ package final class InterimFiles {
         try write(due.map(\.record.item.entry.path), of: manifest, source, into: path, options)
     }
 
-    /// Undoes the interim files of a task, rank or chunk (`writer`) that `listing` lacks.
+    /// Undoes live sync's files from a task, rank or chunk (`writer`) that are no longer in
+    /// `listing`.
     ///
     /// An earlier attempt's files are backed up, since no program has chosen to delete them.
     package func withdraw(
@@ -136,7 +138,8 @@ package final class InterimFiles {
         }
     }
 
-    /// Stops tracking a task's, rank's or chunk's interim files, leaving them to the final merge.
+    /// Stops tracking the files that live sync wrote for one task, rank or chunk, and leaves them
+    /// to the final merge.
     package func release(_ writer: Int) {
         for record in (records.removeValue(forKey: writer) ?? [:]).values {
             createdFolders.remove(record.local)
@@ -153,8 +156,8 @@ package final class InterimFiles {
         if record.item.entry.kind != .folder { writers[record.local] = writer }
     }
 
-    /// Whether an entry may be written now; backs up the local file in its way, if the final merge
-    /// would replace that too.
+    /// Whether live sync may write an entry now; backs up an existing local file at its path, if
+    /// the final merge would replace that file too.
     private func makeRoom(for record: Record, of writer: Int, _ options: MergeOptions) throws
         -> Bool
     {
@@ -207,7 +210,8 @@ package final class InterimFiles {
         }
     }
 
-    /// Backs up a local file unchanged since submission, and records it as this run's download.
+    /// Backs up a local file that is unchanged since the task's submission, and records it as this
+    /// run's download, so that live sync may replace it.
     private func adopt(_ status: FileStatus, for record: Record, _ options: MergeOptions) throws
         -> Bool
     {
@@ -222,7 +226,8 @@ package final class InterimFiles {
             status.kind == .file && status.sizeBytes < record.item.entry.sizeBytes
             && status.sizeBytes <= Self.copiedSizeBytesMax
         let (path, folder) = try backUp(record, copies: mayGrow)
-        // Touch the ctime, as a hard link would: `DownloadLedger` rejects one equal to the mtime.
+        // Update the ctime, as a hard-link backup would: `DownloadLedger` rejects a file whose
+        // ctime equals its mtime.
         if mayGrow { chown(FileName(record.local).text, .max, .max) }
         guard let linked = Self.status(of: record.local), linked.sizeBytes == status.sizeBytes,
             linked.modifiedNanoseconds == status.modifiedNanoseconds

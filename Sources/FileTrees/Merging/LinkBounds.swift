@@ -1,11 +1,12 @@
-/// Lets a merge follow only local links that stay in its destination or that the user named.
+/// Restricts a merge to local symlinks that stay in its destination or that the user requested.
 ///
 /// Other links may come from a clone or an archive, and lead to any of the user's files. A link
-/// into a `.git` counts as leaving, since hooks and config there run programs.
+/// into a `.git` counts as leaving the destination, since hooks and config there run programs.
 struct LinkBounds {
     private typealias Names = [ArraySlice<UInt8>]
 
-    /// The real paths that links may lead into: the destination and named links' targets.
+    /// The real paths that symlinks may lead into: the destination, and the targets of links that
+    /// the user requested explicitly.
     private var places: [(path: TreePath, names: Names)]
     private let isNamed: (String) -> Bool
 

@@ -61,6 +61,6 @@ struct LocalAccess {
         return fchmod(file.number, mode) == 0
     }
 
-    /// Whether only `chmod` can have given a task's file this mode.
+    /// Whether a task's file must have got this mode from `chmod`, rather than on creation.
     private static func isChosen(_ mode: mode_t) -> Bool { mode & 0o1022 != 0 }
 }

@@ -4,8 +4,8 @@ import Model
 /// A symlink that the user made in a merge's destination.
 ///
 /// A merge follows it within `LinkBounds`, unless it was uploaded as a link. Links made by tasks
-/// are never followed: they could redirect a download to any of the user's files. Those are marked
-/// in their mtime, which survives a rename, a copy and loss of the download ledger.
+/// are never followed: they could redirect a download to any of the user's files. A task's link is
+/// marked by a special mtime, which survives a rename, a copy and loss of the download ledger.
 struct LocalLink {
     /// The place to which a link leads.
     struct End {
@@ -34,10 +34,11 @@ struct LocalLink {
     private let folder: OutputFolder
     private let origins: FileOrigins
 
-    /// The nanoseconds that mark the mtime of a task's link; a multiple of 100, for NTFS.
+    /// The sub-millisecond part of the mtime that marks a symlink as made by a task, in
+    /// nanoseconds; a multiple of 100, for NTFS.
     private static let mark: Int64 = 794_600
 
-    /// `nil` unless the entry is a symlink of the user's.
+    /// Describes a symlink that the user made; `nil` for other entries, including a task's links.
     init?(
         named name: [UInt8], in folder: OutputFolder, _ status: FileStatus, _ origins: FileOrigins
     ) {
@@ -46,7 +47,7 @@ struct LocalLink {
         wasSent = origins.wasSent(status)
     }
 
-    /// Marks a link as made by a task, and makes a target in `/work` relative, so that the link
+    /// Marks a symlink as made by a task; if it points into `/work`, makes it relative, so that it
     /// points to the downloaded copy.
     static func prepare(_ link: inout TreeEntry) {
         link.modifiedNanoseconds = max(link.modifiedNanoseconds, 0) / 1_000_000 * 1_000_000 + mark

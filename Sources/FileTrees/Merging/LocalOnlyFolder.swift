@@ -21,12 +21,12 @@ package enum LocalOnlyFolder: Hashable, Sendable {
         ("meson-private/coredata.dat", .build), ("CACHEDIR.TAG", .cache),
     ]
 
-    /// Whether the entry is a folder or is named `.git`, so its local counterpart needs checking.
+    /// Whether the entry could collide with a local-only folder: it is a folder or is named `.git`.
     static func mayBe(_ entry: TreeEntry) -> Bool {
         entry.kind == .folder || entry.path.name == gitName
     }
 
-    /// The kind of a local folder; `nil` for an ordinary one, and for one that was sent or downloaded.
+    /// Classifies a local folder; `nil` if it is an ordinary one, or was sent or downloaded.
     init?(at path: [UInt8], origins: FileOrigins) {
         let name = Array(path[TreePath(unchecked: path).nameStart...])
         guard let folder = Descriptor.workingDirectory.openFolder(FileName(path), follows: true)

@@ -2,7 +2,8 @@ import Glibc
 
 /// Backdates a task's files, so that `make` sees local edits made after the upload as newer.
 struct LocalTimes {
-    /// The start of the millisecond into which all later file mtimes are mapped, in order.
+    /// Incoming files newer than a user's edit are backdated, in order, into the millisecond that
+    /// starts at this time.
     private let squeezeStart: Int64?
     private let now: Int64
 
@@ -19,7 +20,8 @@ struct LocalTimes {
         now = FileClock.nanoseconds(time)
     }
 
-    /// Caps an entry's mtime at now, and a file's at just before the user's post-upload edit.
+    /// Limits an entry's mtime to the present; if the user edited a local file after the upload,
+    /// backdates newer incoming files to just before that edit.
     ///
     /// - Returns: Whether a file was backdated because of the edit.
     func adjust(_ entry: inout TreeEntry) -> Bool {

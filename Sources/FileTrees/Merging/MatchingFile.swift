@@ -6,7 +6,8 @@ struct MatchingFile {
     private let file: Descriptor
     private var pieces: [(offset: Int, count: Int, checksum: UInt64)] = []
 
-    /// Opens only a file that this user owns, since its mode and mtime must be set.
+    /// Opens a local file for comparison; `nil` unless this user owns it, as setting its mode and
+    /// mtime requires.
     init?(named name: [UInt8], in folder: Descriptor) {
         guard let raw = folder.rawStatus(of: FileName(name)), raw.isFile, raw.st_uid == geteuid(),
             let file = folder.openFile(FileName(name)), let status = file.status
@@ -21,7 +22,8 @@ struct MatchingFile {
         return true
     }
 
-    /// Passes the matched bytes to `write`; `false` if they were overwritten meanwhile.
+    /// Rereads the local bytes that matched the download so far, and passes them to `write`;
+    /// `false` if they have changed since.
     func replay(_ write: (ArraySlice<UInt8>) throws(FileTreeError) -> Void) throws(FileTreeError)
         -> Bool
     {

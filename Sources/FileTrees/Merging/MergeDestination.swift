@@ -1,6 +1,6 @@
 import Glibc
 
-/// Where a merge writes, by the rules of `cp`.
+/// The local paths to which a merge writes, chosen by the same rules as `cp`.
 struct MergeDestination {
     /// The local folder into which the requested file or folder is written.
     private(set) var folder: String

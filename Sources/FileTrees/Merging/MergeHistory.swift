@@ -6,7 +6,7 @@ import Model
 ///
 /// It has one record per entry of the latest tree, so the tree limits bound its size.
 package final class MergeHistory {
-    /// How a tree differs from what was merged.
+    /// The differences between a task's latest tree and what live sync has merged so far.
     package struct Changes {
         /// The entries to merge, and the folders above them.
         package fileprivate(set) var paths: Set<TreePath> = []
@@ -38,10 +38,10 @@ package final class MergeHistory {
     /// Creates an empty history.
     package init() {}
 
-    /// Whether anything was merged.
+    /// Whether the history has no merged entries.
     package var isEmpty: Bool { records.isEmpty }
 
-    /// Compares a tree that is about to be merged; reads only its pages.
+    /// Finds what changed in a tree since the last merge, reading only its manifest pages.
     ///
     /// - Parameters:
     ///   - manifest: The tree.
@@ -77,7 +77,7 @@ package final class MergeHistory {
         return changes
     }
 
-    /// Whether a local folder has anything at a path.
+    /// Whether an entry of any kind exists at `path` in a local folder.
     package static func exists(_ path: TreePath, in folder: String) -> Bool {
         Descriptor.workingDirectory.status(of: FileName(Array("\(folder)/".utf8) + path.bytes))
             != nil
@@ -119,7 +119,7 @@ package final class MergeHistory {
         options.note(.withdrawn(parent.localPath(of: path.name), keptIn: place))
     }
 
-    /// Forgets an entry, and leaves the local one alone.
+    /// Removes an entry from the merge history, without touching the local file.
     package func forget(_ path: TreePath) { records[path] = nil }
 
     // MARK: During a merge

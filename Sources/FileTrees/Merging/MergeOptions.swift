@@ -28,20 +28,21 @@ package struct MergeOptions {
     package var author = ""
     /// The array or task that the tree belongs to, if its results are several trees.
     ///
-    /// Files that one chunk or rank wrote then replace those that another only passed on.
+    /// If set, a file that one chunk or rank wrote replaces a version that another had but did not
+    /// write.
     package var group: String?
     /// The tasks whose outputs this task started from; files downloaded from them may be replaced.
     package var ancestors: [String] = []
     /// The paths that the user requested explicitly; they are written even in a `LocalOnlyFolder`.
     package var namedPaths: [TreePath] = []
-    /// Whether the user explicitly requested the symlink at this real path, which allows following
-    /// it out of the destination.
+    /// Whether the user explicitly requested the symlink at this real path; only then may the merge
+    /// follow it out of the destination.
     package var isNamedLink: (String) -> Bool = { _ in false }
     /// The mtime of a local edit made after the upload; merged files get earlier mtimes.
     package var editNanoseconds: Int64?
     /// The suffix for a conflict copy's name, followed by a number if needed.
     package var conflictSuffix = ".task"
-    /// Folders below `subpath` that are not merged, but saved as their name plus `conflictSuffix`.
+    /// Folders below `subpath` that are not merged, but saved with `conflictSuffix` appended.
     package var separateFolders: [TreePath] = []
     /// The file or folder of the tree to download.
     ///
@@ -70,7 +71,7 @@ package struct MergeOptions {
     /// Creates options that merge the whole tree and replace no local file.
     package init() {}
 
-    /// Whether a file in the uploaded folder came from a later task that built on this one's files.
+    /// Whether a file in the uploaded folder came from a later task that used this task's outputs.
     func isOutdated(by local: FileStatus) -> Bool {
         comparison != nil && origins.isFromStep(after: group ?? author, local)
     }
@@ -91,7 +92,8 @@ package struct MergeConflict: Hashable, Sendable {
         case changedLocally
         /// The local entry is of another kind, such as a folder where the tree has a file.
         case differentKind
-        /// The local entry is a link out of the destination that the user did not name.
+        /// The local entry is a symlink that leads out of the destination, and the user did not
+        /// request it explicitly.
         case outwardLink
         /// The local file or a companion, such as a journal, is locked or has changed.
         case setInUse
@@ -107,15 +109,17 @@ package struct MergeConflict: Hashable, Sendable {
     package var reason: Reason
 }
 
-/// Something that a merge did or left undone; local paths begin with the destination, unescaped.
+/// A note for the user about something that a merge did or skipped.
+///
+/// Its local paths are unescaped, and begin with the destination folder.
 package enum MergeNote: Hashable, Sendable {
-    /// A local file or link was replaced, and its old version is below this folder.
+    /// A local file or link was replaced; its old version is in the backup folder `keptIn`.
     case replaced(String, keptIn: String)
     /// A local file was replaced, and these companion files were backed up with it.
     case companions([String], of: String, keptIn: String)
-    /// A file or link that the task no longer has was moved below this folder.
+    /// A file or link that the task has since removed was moved into the backup folder `keptIn`.
     case withdrawn(String, keptIn: String)
-    /// A local file was not replaced: it came from a later task that built on this one's files.
+    /// A local file was kept, because it came from a later task that used this task's outputs.
     case outdated(String)
     /// The tree's entries at this path were skipped, to protect a local folder such as a venv.
     case untouched(String, LocalOnlyFolder, TreePath)
@@ -131,7 +135,7 @@ package enum MergeNote: Hashable, Sendable {
 
 /// What a merge did.
 package struct MergeResult: Hashable, Sendable {
-    /// Files and links that were written, including those of conflicts.
+    /// The number of files and links written, including conflict copies.
     package var writtenCount = 0
     /// Files and links that were already there with the same content.
     package var identicalCount = 0

@@ -31,10 +31,10 @@ final class MergeWriter {
         times = LocalTimes(editNanoseconds: options.editNanoseconds)
     }
 
-    /// The partial file that stays if the merge ends now.
+    /// The path of the partly downloaded file that would remain if the merge stopped now.
     var partialPath: String? { current?.new.partialPath }
 
-    /// Whether the entry is skipped to protect a `LocalOnlyFolder`; if so, reports a note.
+    /// Whether the merge skips the entry to protect a `LocalOnlyFolder`; if so, reports a note.
     func leavesUntouched(_ entry: TreeEntry) -> Bool {
         guard LocalOnlyFolder.mayBe(entry), entry.path != options.subpath,
             !options.namedPaths.contains(where: entry.path.contains)
@@ -102,8 +102,8 @@ final class MergeWriter {
         options.force || isFromThisRun(local) || options.yields(local)
     }
 
-    /// Whether a local file was downloaded from this task or chunk, or from a sibling chunk that
-    /// only passed it on.
+    /// Whether a local file was downloaded from this task or chunk, or from a sibling chunk or rank
+    /// that had the file but did not write it.
     private func isFromThisRun(_ local: FileStatus) -> Bool {
         isEarlierVersion(local)
             || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
@@ -130,7 +130,7 @@ final class MergeWriter {
             if options.marks.deleted.contains(own) { return true }
             guard companion.isJournal else { return false }
             let isBrought = options.journals.contains(own)
-            // Live sync, if it is on, itself removes the journals downloaded from this task.
+            // With live sync on, it is live sync that removes journals downloaded from this task.
             if isFromThisRun(companion.status) { return !isBrought && options.history == nil }
             guard options.origins.wasSent(companion.status) else { return true }
             // Treat an unrequested journal as deleted by the task; older nodes don't report it.
@@ -140,7 +140,8 @@ final class MergeWriter {
         }
     }
 
-    /// Whether incoming journals would replace local ones, which are backed up with their database.
+    /// Whether the task's journals for this database would replace local journals; if so, the local
+    /// ones are backed up together with the database.
     private func displacesJournals(_ incoming: IncomingEntry) -> Bool {
         let entry = incoming.new.entry
         guard options.marks.isMade(entry.path),
@@ -226,7 +227,8 @@ final class MergeWriter {
         throw BesideNames.exhaustion(beside: name, in: parent)
     }
 
-    /// Backs up and removes a link that points out of the destination and that the task replaced.
+    /// Backs up and removes a local symlink that leads out of the destination, to make way for the
+    /// task's `entry`.
     private func setAside(
         _ link: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
     ) throws(FileTreeError) {
@@ -368,7 +370,7 @@ final class MergeWriter {
         let isUnsent = !isEarlier && !origins.wasSent(local) && !isFromThisRun(local)
         let isUnsentJournal =
             isUnsent && set != nil && new.entry.path.holdsRows(sizeBytes: local.sizeBytes)
-        // Keep the local journal: its rows were never uploaded, and the task's journal is empty.
+        // Keep the local database journal: it was never uploaded, and the task's journal is empty.
         if isUnsentJournal, !new.entry.path.holdsRows(sizeBytes: new.sizeBytes) {
             return try placeBeside(incoming, .unsentJournal)
         }

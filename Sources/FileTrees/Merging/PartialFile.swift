@@ -3,7 +3,7 @@ import Glibc
 
 /// A large file being downloaded, under a fixed name so that the next download can resume.
 ///
-/// Its writer locks it. Without the lock, a download keeps its random name and cannot be resumed.
+/// A download that cannot lock this file uses a random name instead, and cannot be resumed.
 struct PartialFile {
     let file: Descriptor
     let name: FileName
@@ -48,7 +48,7 @@ struct PartialFile {
         }
     }
 
-    /// Opens and locks a partial file, unless another user of a shared folder made it.
+    /// Opens and locks a partial file; `nil` if that fails or another user owns the file.
     private static func lock(_ name: FileName, in folder: Descriptor, like own: Descriptor) -> (
         Descriptor, UInt64
     )? {

@@ -2,11 +2,11 @@ import Glibc
 
 /// Backs up replaced local files in `.magpie/replaced`, which is Git-ignored and never emptied.
 ///
-/// Each download that needs one gets a timestamped folder there, with the files at their paths.
+/// Each download's backups go into a timestamped subfolder, under their original relative paths.
 package final class ReplacedFiles {
     private var folder: OutputFolder?
-    /// If these backups go into another instance's folder: that instance, its destination, and the
-    /// path components of the subfolder.
+    /// Set if the backups go into a subfolder of another `ReplacedFiles`: that object, its
+    /// destination, and the subfolder's path components.
     private var outer: (files: ReplacedFiles, destination: String, names: [String])?
 
     /// The most numeric suffixes tried to make a backup folder's or file's name unique.
@@ -15,7 +15,8 @@ package final class ReplacedFiles {
     /// Prepares for backups; their folder is created on first use.
     package init() {}
 
-    /// Backs up files from outside `destination` into the subfolder `names` of its backup folder.
+    /// Creates a backup store for files outside `destination`, which uses the subfolder `names` of
+    /// the backup folder of `files`.
     package init(_ names: [String], among files: ReplacedFiles, in destination: String) {
         outer = (files, destination, names)
     }
@@ -63,7 +64,7 @@ package final class ReplacedFiles {
         }
     }
 
-    /// Backs up and removes a file or link; returns `nil`, and leaves it, if its status changed.
+    /// Backs up and removes a file or link; if its status changed, keeps it and returns `nil`.
     func move(
         _ name: [UInt8], being status: FileStatus, in parent: OutputFolder,
         as names: [ArraySlice<UInt8>], below destination: String

@@ -11,13 +11,13 @@ package final class UnsyncedWrites: @unchecked Sendable {
     /// A folder on each file system that was written, by device number.
     private var fileSystems: [UInt64: Descriptor] = [:]
 
-    /// The most entries that are flushed one by one.
+    /// The most files that are fsynced one by one; with more, their file systems are synced whole.
     static let entryCountMax = 16
 
-    /// Begins with no entries.
+    /// Creates an empty set of pending writes.
     package init() {}
 
-    /// Moves the entries to a new collection, which another thread may flush.
+    /// Moves the pending writes into a new `UnsyncedWrites`, which another thread may flush.
     package func take() -> UnsyncedWrites {
         let taken = UnsyncedWrites()
         swap(&entries, &taken.entries)
@@ -25,7 +25,7 @@ package final class UnsyncedWrites: @unchecked Sendable {
         return taken
     }
 
-    /// Waits until the entries and their names are on disk.
+    /// Waits until the written files and their directory entries are on disk.
     package func sync() throws(FileTreeError) {
         if entries.count <= Self.entryCountMax, try syncEach() { return }
         for folder in fileSystems.values { try check(magpie_sync_filesystem(folder.number)) }
@@ -54,7 +54,7 @@ package final class UnsyncedWrites: @unchecked Sendable {
         return true
     }
 
-    /// Throws on errors but `EINVAL`, which means that fsync is unsupported.
+    /// Throws if fsync failed, except with `EINVAL`, which means that fsync is unsupported.
     private func check(_ result: Int32) throws(FileTreeError) {
         guard result == 0 || errno == EINVAL else { throw .system("flush", "the copied files") }
     }

@@ -2,7 +2,7 @@ import Glibc
 
 /// Measures the selected part of a task's folder, and finds entries that no tree can hold.
 package struct ChangeSurvey: Sendable {
-    /// The size of the files, without their holes.
+    /// The total size of the files, not counting holes in sparse files.
     package private(set) var sizeBytes: UInt64 = 0
     /// How many files and links there are.
     package private(set) var entryCount: UInt64 = 0

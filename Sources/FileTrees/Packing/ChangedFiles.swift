@@ -2,14 +2,14 @@ package import Model
 
 /// Finds which outputs a task changed, and which of those still have their input's content.
 package struct ChangedFiles {
-    /// The files and links that are new, or differ in any way.
+    /// The files and links that are new, or differ in any way from the task's inputs.
     package private(set) var paths: Set<TreePath> = []
-    /// The changed paths whose content is still the input's.
+    /// The paths whose metadata changed, but whose content still equals the task's input.
     package private(set) var touched: Set<TreePath> = []
     /// Changed files that kept their size, so their content must be compared with the input's.
     private var undecided: Set<TreePath> = []
 
-    /// Finds the changed outputs below `top`; reads only the files whose size is unchanged.
+    /// Finds the changed outputs below `top`; a file is read only if its size equals the input's.
     package init(in top: String, options: PackOptions, among isOutput: (TreePath) -> Bool) throws {
         var baseline: StampReader?
         if case .changed(let path) = options.selection { baseline = StampReader(path: path) }
@@ -29,9 +29,9 @@ package struct ChangedFiles {
         }
     }
 
-    /// Adds to `touched` the `undecided` files whose content equals their input's.
+    /// Compares each `undecided` file with the task's input, and adds it to `touched` if equal.
     ///
-    /// Each is compared with the first tree of `inputs` that has its path.
+    /// The input is taken from the first tree of `inputs` that contains the path.
     package mutating func compare(
         _ outputs: BlobDigest, with inputs: [BlobDigest],
         sourceOf: (BlobDigest) throws -> any BlobSource

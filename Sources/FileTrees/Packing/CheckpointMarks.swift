@@ -8,18 +8,18 @@ package struct CheckpointMarks: Hashable, Sendable {
     /// The first few of the task's paths that ignore rules excluded from the checkpoint, sorted.
     package var ignored: [TreePath]
 
-    /// The folder that holds the marks in a checkpoint of all of `/work`.
+    /// The folder whose entries mark deleted, ignored or unfinished paths in a `/work` checkpoint.
     package static let folder = TreePath(unchecked: Array(".magpie".utf8))
 
     private static let deletedFolder = folder.appending(ArraySlice("deleted".utf8))
     private static let ignoredFolder = folder.appending(ArraySlice("ignored".utf8))
 
-    /// Makes marks.
+    /// Creates a checkpoint's lists of deleted and ignored paths.
     package init(deleted: [TreePath] = [], ignored: [TreePath] = []) {
         (self.deleted, self.ignored) = (deleted, ignored)
     }
 
-    /// Reads the marks in a tree.
+    /// Reads the paths that a checkpoint's tree marks as deleted or ignored.
     package init(in manifest: TreeManifest, from source: some BlobSource) throws {
         self.init()
         try manifest.forEachEntry(from: source) { entry in
@@ -29,7 +29,8 @@ package struct CheckpointMarks: Hashable, Sendable {
         }
     }
 
-    /// Whether an entry is the marks folder; a task's own `.magpie` has a nonzero mtime.
+    /// Whether an entry is the `.magpie` folder of checkpoint marks, whose zero mtime distinguishes
+    /// it from a `.magpie` that the task made.
     package static func begin(at entry: TreeEntry) -> Bool {
         entry.path == folder && entry.kind == .folder && entry.modifiedNanoseconds == 0
     }

@@ -10,7 +10,8 @@ package struct DeletedInputs {
 
     private let countMax: Int
 
-    /// Compares the task's folder at `top` with its inputs: the baseline or overlay in `changes`.
+    /// Finds the inputs deleted from the task's folder `top`, using the stamps or overlay in
+    /// `changes`.
     ///
     /// - Throws: `FileTreeError` if a folder cannot be read, or deletions exceed `countMax`.
     package init(in top: String, changes: PackSelection, countMax: Int = DeletedInputs.countMax)

@@ -1,13 +1,14 @@
-/// Finds the stored extents that a large file still begins with, so that only its new end is read.
+/// Finds the stored extents that a growing file still begins with, so only appended data is read.
 ///
-/// It compares the file's beginning and its former end, where formats that are rewritten in place keep
-/// their headers and indexes. A change elsewhere goes unseen, so this is never used for a result.
+/// It compares only the file's beginning and its former end, where formats that are rewritten in
+/// place keep their headers and indexes. A change elsewhere goes unseen, so this is never used for
+/// a task's final results.
 struct FileGrowth {
     private var reader: ItemReader
 
     /// How many bytes before the file's previous end are compared with the stored version.
     private static let comparedSizeBytes = 64 << 10
-    /// At this many short trailing extents, they are reread as one, to bound the manifest's size.
+    /// Once a file ends in this many short extents, they are reread as one, to bound the manifest.
     private static let shortCountMax = 64
 
     /// Reads the files' previously stored content from `source`.

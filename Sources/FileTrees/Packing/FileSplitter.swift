@@ -3,7 +3,7 @@ import Glibc
 
 /// Reads a file in pieces that end at content-defined boundaries, so an edit changes few of them.
 ///
-/// The first MiB of each piece is not searched, which skips four bytes in five.
+/// The search for a boundary skips the first MiB of each piece, about 80% of all bytes.
 final class FileSplitter {
     private let buffer = UnsafeMutableRawBufferPointer.allocate(
         byteCount: TreeLimits.contentSizeBytesMax, alignment: 16)
@@ -15,7 +15,7 @@ final class FileSplitter {
         buffer.deallocate()
     }
 
-    /// Yields up to `sizeBytes` of a file, and returns how many bytes it had.
+    /// Yields up to `sizeBytes` of a file in pieces, and returns the number of bytes read.
     func split(
         _ file: Descriptor, sizeBytes: UInt64, path: @autoclosure () -> String,
         _ body: (UnsafeRawBufferPointer) throws -> Void

@@ -2,17 +2,17 @@ package import Model
 
 /// A metadata-only snapshot of folders that a running task may be changing.
 package struct FolderSurvey: Sendable {
-    /// What is at the path.
+    /// What a survey found at the surveyed path.
     package enum Finding: Sendable {
         /// The path does not exist.
         case missing
         /// The path, or one of its parents, is a file or a link.
         case notFolder
-        /// A folder, with or without content.
+        /// The surveyed path is a folder, which may be empty.
         case folder
     }
 
-    /// What is at the surveyed paths: `notFolder` if any is no folder, `missing` only if all are.
+    /// The survey's result: `notFolder` if any path is not a folder, `missing` if none exists.
     package private(set) var finding = Finding.missing
     /// Whether the folder has a file or a link, at any depth.
     package private(set) var hasFiles = false
@@ -27,7 +27,7 @@ package struct FolderSurvey: Sendable {
     /// The most recently changed files outside `setAside`: all, or at least `recentFilesMin`.
     package private(set) var recentFiles: [TreePath: FileStatus] = [:]
 
-    /// `recentFiles` is trimmed to this count when it reaches twice as many.
+    /// How many files `recentFiles` keeps when trimmed, which happens at twice this count.
     package static let recentFilesMin = 128
 
     /// The timestamp that the kernel would give a file changed now, since 1970.
@@ -55,7 +55,7 @@ package struct FolderSurvey: Sendable {
             if path.isRoot, let status = folder.status { add(path, status, &hashers) }
             try Self.walk(folder, at: path) { item in
                 guard rules?.decide(item.path, item.status) != .skip else { return false }
-                // Count special files under the root: in an overlay they may mark deleted inputs.
+                // When surveying the root, count special files too: they may be overlay whiteouts.
                 guard item.status.kind != nil || path.isRoot else { return true }
                 hasFiles = hasFiles || item.status.kind != .folder
                 if item.status.kind == .file, aside.contains(item.path) {

@@ -3,19 +3,19 @@ import Synchronization
 
 /// A tree backed by a folder: the manifest is in memory, and data blobs are rebuilt on demand.
 package struct FolderTree: Sendable {
-    /// A part of a blob; a blob's pieces follow each other without a gap.
+    /// A range of a file that forms part of a blob; a blob is the concatenation of its pieces.
     private struct Piece: Sendable {
         let path: TreePath
         let fileOffset: Int
         let length: Int
     }
 
-    /// The tree.
+    /// The file tree that describes the folder.
     package let tree: FileTree
     private let manifest: [BlobDigest: [UInt8]]
     private var pieces: [BlobDigest: (sizeBytes: Int, all: [Piece])] = [:]
 
-    /// Reads what the options select of a folder, and writes nothing; blocks.
+    /// Builds the manifest of the entries that `options` select, without storing any data; blocks.
     package init(of folder: String, options: PackOptions) throws {
         var options = options
         options.contentSink = NoBlobs()
@@ -44,7 +44,7 @@ package struct FolderTree: Sendable {
     /// The manifest's root blob or one of its pages; `nil` for any other digest.
     package func manifestBlob(_ digest: BlobDigest) -> [UInt8]? { manifest[digest] }
 
-    /// Rebuilds a data blob from the folder, following no link; `nil` if it is not in the tree.
+    /// Rebuilds a data blob from the folder, following no link; `nil` for an unknown digest.
     package func contentBlob(_ digest: BlobDigest, from folder: String) throws -> [UInt8]? {
         guard let pieces = pieces[digest]?.all else { return nil }
         let top = try OutputFolder.destination(folder).file

@@ -3,23 +3,22 @@ import Model
 
 /// A link whose target exists on this machine but is not in the tree.
 package struct LooseLink: Hashable, Sendable {
-    /// Its path on this machine.
+    /// The link's path on this machine.
     package let localPath: String
-    /// Its path in the tree.
+    /// The link's path in the tree.
     package let path: TreePath
-    /// Where it points.
+    /// The link's target.
     package let target: String
 }
 
 /// Finds the links of a tree whose targets are not in it.
 struct LinkAudit {
     private let roots: [[UInt8]]
-    /// The hashes of all paths; a collision at worst hides a warning.
+    /// Hashes of the tree's paths, to find dangling links; a collision at worst hides a warning.
     private var paths: [UInt64] = []
     private var linkPaths: Set<UInt64> = []
     private var links: [(path: TreePath, local: [UInt8], target: [UInt8])] = []
 
-    /// The most links that are checked.
     private static let linkCountMax = 100_000
 
     init(rootPaths: [String]) {

@@ -1,7 +1,7 @@
-/// Adds link targets to a selection of a task's folder, so that the links work elsewhere too.
+/// Adds symlink targets to the files selected from a task's folder, so the links work elsewhere.
 ///
-/// An explicitly requested link always adds its target. A link that is merely inside a selected
-/// folder does not add one of the task's inputs, which may be a whole data set.
+/// The target of an explicitly requested link is always added. For a link that is merely inside a
+/// selected folder, a target among the task's inputs is not, since it may be a whole data set.
 package struct LinkTargets {
     private let folder: String
     private let changes: PackSelection
@@ -17,7 +17,7 @@ package struct LinkTargets {
         (self.folder, self.changes, self.tops) = (folder, changes, tops)
     }
 
-    /// Adds the targets of the selected links; a selection of changed files stays as it is.
+    /// Adds the targets of the selected symlinks, if the selection is by path or pattern.
     package func adding(to selection: PackSelection) throws -> PackSelection {
         var globs: DownloadGlobs
         switch selection {

@@ -10,7 +10,7 @@ final class MergedWalk {
     private var active: [SourceWalker] = []
     private var previous: WalkItem?
 
-    /// Checks that every source exists.
+    /// Prepares one combined walk over all `sources`; throws if a source does not exist.
     init(_ sources: [PackSource], isUntrusted: Bool, changes: OverlayChanges? = nil)
         throws(FileTreeError)
     {
@@ -20,7 +20,7 @@ final class MergedWalk {
         waiting.reverse()
     }
 
-    /// Visits every entry; `visit` returns whether to go below it.
+    /// Visits every entry; `visit` returns whether to descend into the entry.
     func run(_ visit: (WalkItem) throws -> Bool) throws {
         var pruned: TreePath?
         func offer(_ item: WalkItem) throws -> Bool {

@@ -10,7 +10,7 @@ final class OverlayChanges {
         let path: TreePath
         let inputs: Descriptor?
         let upper: Descriptor?
-        /// Whether every entry that is not in `upper` is an input at its original path.
+        /// Whether the folder's entries outside the overlay's `upper` layer are all unmoved inputs.
         let isInPlace: Bool
     }
 
@@ -61,7 +61,7 @@ final class OverlayChanges {
 }
 
 extension PathTally {
-    /// Counts the entries of an overlay's `lower` layer that differing `upper` entries hide.
+    /// Counts the entries of an overlay's `lower` layer hidden by different ones in `upper`.
     package init(of lower: String, hiddenBy upper: String) throws {
         self.init()
         var folders = [(path: TreePath.root, file: try OutputFolder.destination(lower).file)]
@@ -83,7 +83,7 @@ extension PathTally {
 }
 
 extension WalkItem {
-    /// Compares a file or link with one of the same kind in another folder.
+    /// Whether this file or link has the same content as the entry of the same name in `other`.
     func hasSameContent(asNamesakeIn other: Descriptor) -> Bool {
         if status.kind == .link { return folder.linkTarget(of: name) == other.linkTarget(of: name) }
         guard let ours = folder.openFile(name), let theirs = other.openFile(name) else {

@@ -1,12 +1,12 @@
-/// Finds the blobs whose every byte belongs to one of the given extents.
+/// Finds the blobs that the given extents cover completely.
 ///
-/// A pack has its files in the order of their paths, so its extents must follow each other from its start.
+/// A pack stores its files in path order, so its extents must be added in order from offset 0.
 struct PackCoverage {
     private struct Use {
         /// The blob's bytes before this offset are covered.
         var end: Int32 = 0
         let sizeBytes: Int32
-        /// The total length of the extents, which counts repeated content again.
+        /// The total length of the extents; content that is used repeatedly counts each time.
         var fileBytes: UInt64 = 0
     }
 
@@ -30,14 +30,14 @@ struct PackCoverage {
     }
 }
 
-/// Which earlier blobs a tree shared with other users can reuse; computed without reading files.
+/// Determines which earlier blobs can be reused in a tree that other users will read.
 ///
-/// A reader of a tree can read all of its blobs. So a pack is reused only if all its files are
-/// still in the upload, and unchanged.
+/// Whoever can read a tree can read all of its blobs. So a pack is reused only if all its files are
+/// still in the upload, and unchanged. The plan is made without reading any file.
 package struct SharedUploadPlan: Sendable {
     /// The entry count and size that the packed tree would have.
     package let total: TreeProgress
-    /// The blobs to reuse.
+    /// The previously uploaded blobs that the next upload can reuse.
     package let reusable: BlobSet
     /// The size of the files that must be read.
     package let newSizeBytes: UInt64

@@ -1,7 +1,8 @@
 extension PackOptions {
-    /// Widens the selection of a folder, so that no database is packed without its journals.
+    /// Widens the selection of files in `folder`, so that no database is packed without its
+    /// journals.
     ///
-    /// If changed files are selected, a journal with data adds its database too. Replaces `filter`.
+    /// When selecting changed files, a journal with data also adds its database. Replaces `filter`.
     package mutating func completeDatabases(in folder: String) throws {
         let takesDatabases: Bool
         switch selection {

@@ -4,7 +4,7 @@ package import Model
 package struct PackSource: Hashable, Sendable {
     /// The local path; followed if it is a link.
     package var path: String
-    /// The source's path in the tree; the root puts a folder's content at the top.
+    /// The source's path in the tree; with `.root`, a folder's entries become top-level entries.
     package var destination: TreePath
     /// Whether `.gitignore` and `.magpieignore` apply, and `.git` is left out.
     package var usesIgnoreRules: Bool
@@ -16,11 +16,12 @@ package struct PackSource: Hashable, Sendable {
     package var keptFolders: [TreePath] = []
     /// Real paths of Python's import folders; if any, Git-ignored modules are sent too.
     package var moduleFolders: [String] = []
-    /// If set, links are dereferenced, unless the target is in or above one of these real paths.
+    /// If set, symlinks are packed as their targets, except those that point into, or to an
+    /// ancestor of, one of these real paths.
     package var keptLinkTargets: [String]?
     /// Whether `__pycache__` folders are left out.
     package var omitsBytecode = false
-    /// The most names that a walk holds at once, in a folder and those above it.
+    /// The most entry names that a walk keeps in memory for the current folder and its ancestors.
     package var entryCountMax = TreeLimits.entryCountMax
     /// Whether this source overrides what another source has at its destination.
     var outranksOthers = false
@@ -45,15 +46,16 @@ package struct PackSource: Hashable, Sendable {
 
 /// Which entries are packed; the folders above them are always kept.
 package enum PackSelection: Sendable {
-    /// Everything.
+    /// Selects every entry.
     case all
-    /// The entries changed since unpacking, by the stamps in `baseline`; all if that is missing.
+    /// The entries changed since unpacking, judged by the stamp file `baseline`; all entries if
+    /// that file is missing.
     case changed(baseline: String)
     /// What is new or changed in an overlay of `upper` over `inputs`, mounted at the source.
     case overlaid(inputs: String, upper: String)
-    /// What the patterns match.
+    /// Selects the entries that the patterns match.
     case matching(DownloadGlobs)
-    /// This path and all below it.
+    /// Selects this path and everything below it.
     case below(TreePath)
 }
 
@@ -69,16 +71,18 @@ package enum PackDecision: Comparable, Sendable {
 
 /// How a tree is packed.
 package struct PackOptions {
-    /// Whether a task controls the source, which is then not followed if it is a link.
+    /// Whether a task controls the source's files; a source that is a symlink is then not followed.
     ///
-    /// If set, a file that changes during the read is packed as read. Otherwise any change but an
+    /// If set, a file that changes during the read is packed as read. If not set, any change but an
     /// append is an error, and downloads' temporary files and `.magpie/replaced` are left out.
     package var isUntrusted = false
     /// Which entries are packed.
     package var selection = PackSelection.all
     /// Folders that are packed whole; in an overlay, their parents must be in the upper layer.
     package var wholePaths: [TreePath] = []
-    /// Checkpoint marks to add to the tree; the filter must leave out their folder.
+    /// Marks for deleted and ignored paths, to add to a checkpoint's tree.
+    ///
+    /// The filter must exclude `CheckpointMarks.folder`.
     package var marks = CheckpointMarks()
     /// Narrows the selection; not called for entries that `selection` skips.
     package var filter: ((TreePath, FileStatus) -> PackDecision)?
@@ -94,11 +98,12 @@ package struct PackOptions {
     package var presentBlobs = BlobSet()
     /// Whether to check reused packs for data outside the tree (`PackResult.hasPartialPack`).
     package var auditsPacks = false
-    /// Reads `presentBlobs`; if set, only the appended part of a grown file is packed anew.
+    /// The source of the blobs in `presentBlobs`; if set, a file that has grown has only its
+    /// appended part packed.
     package var growthSource: (any BlobSource)?
-    /// Files that can change without a change of status, and so bypass the cache.
+    /// Files whose content can change while their `stat` data does not, so they bypass the cache.
     package var uncachedPaths: Set<TreePath> = []
-    /// The modification time that every folder gets instead of its own, since 1970.
+    /// If set, the modification time (since 1970) to store for all folders instead of their own.
     package var folderNanoseconds: Int64?
     /// Whether the result lists the links whose targets are not in the tree.
     package var auditsLinks = false
@@ -131,7 +136,7 @@ package struct PackResult: Sendable {
     package var unsteady = PathTally()
     /// The links whose targets are not in the tree, if the options ask for them.
     package var looseLinks: [LooseLink]
-    /// The size of the files that the cache supplied.
+    /// The size of the files that were found in the upload cache, and so not read.
     package var reusedSizeBytes: UInt64
     /// Whether a reused pack has data that is not in the tree; set only with `auditsPacks`.
     package var hasPartialPack = false

@@ -1,4 +1,4 @@
-/// Walks sources, and yields the entries that the options select, with their parents and within limits.
+/// Walks sources, yields the selected entries and their parent folders, and enforces tree limits.
 final class SelectedWalk {
     private(set) var skipped: [TreePath] = []
     private(set) var skippedCount = 0
@@ -8,7 +8,7 @@ final class SelectedWalk {
     private let options: PackOptions
     private var baseline: StampReader?
     private var changes: OverlayChanges?
-    /// Folders that are yielded only once something below them is.
+    /// Visited folders that are held back until an entry below them is selected.
     private var undecided: [WalkItem] = []
 
     private static let skippedCountMax = 20

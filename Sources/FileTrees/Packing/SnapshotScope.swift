@@ -1,6 +1,6 @@
 /// Which files a snapshot of a running task includes; sent between nodes as text.
 package struct SnapshotScope: Equatable, Sendable {
-    /// The file or folder; `nil` for all outputs so far.
+    /// The file or folder to snapshot; `nil` for all outputs so far.
     package let path: TreePath?
     /// Whether the snapshot is for `--follow`, and so includes only outputs, even below `path`.
     package let isFollowed: Bool
@@ -8,7 +8,7 @@ package struct SnapshotScope: Equatable, Sendable {
     /// The prefix that encodes `isFollowed` in `text`; no path in `/work` starts with it.
     private static let mark = "//follow/"
 
-    /// Describes a snapshot.
+    /// Creates the scope of a snapshot of a running task's files.
     package init(path: TreePath?, isFollowed: Bool = false) {
         (self.path, self.isFollowed) = (path, isFollowed)
     }
@@ -29,7 +29,7 @@ package struct SnapshotScope: Equatable, Sendable {
 }
 
 extension PackOptions {
-    /// Narrows the filter to what lies at or below a path, and matches the patterns if there are any.
+    /// Restricts the filter to entries at or below `path` that also match `globs`, if given.
     package mutating func narrow(to path: TreePath, matching globs: DownloadGlobs?) {
         filter = { [other = filter] entry, status in
             let main = entry.database ?? entry

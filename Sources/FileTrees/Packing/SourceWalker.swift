@@ -40,10 +40,10 @@ struct WalkItem {
         return !own.split(separator: .slash).starts(with: target)
     }
 
-    /// Throws the last system call's error, unless the entry changed and `isTolerated` is set.
+    /// Throws the last system call's error, unless `isTolerated` and the entry was removed or
+    /// replaced.
     ///
-    /// Changed means removed or replaced. Removal of an entry that the user did not name is always
-    /// tolerated.
+    /// The removal of an entry that the user did not explicitly request is always tolerated.
     func tolerateChange(_ isTolerated: Bool) throws(FileTreeError) {
         guard [ENOENT, ELOOP, ENOTDIR, ENXIO, EINVAL].contains(errno) else {
             throw .system("read", localPath)
@@ -83,7 +83,7 @@ final class SourceWalker {
         }
     }
 
-    /// The wheel's folder of binaries, which is not sent: in a task, the node's `client` is used.
+    /// The Python wheel's folder of binaries; not uploaded, since a task uses its node's `client`.
     private static let wheelPrograms = Array("magpie_cluster.programs".utf8)
 
     /// The entry that the walk is at; `nil` at the end.
@@ -212,14 +212,14 @@ final class SourceWalker {
     }
 }
 
-/// The names that downloads use in a user's folder.
+/// The names of the backup folders and temporary files that downloads create in a user's folder.
 private enum DownloadNames {
     private static let folder = Array(".magpie".utf8)
     private static let replaced = Array("replaced".utf8)
     private static let temporaryPrefix = Array(".magpie-".utf8)
     private static let temporarySuffix = Array(".tmp".utf8)
 
-    /// Whether downloads created an entry: `.magpie/replaced`, or a temporary file.
+    /// Whether an entry is a by-product of downloads: `.magpie/replaced`, or a temporary file.
     static func isOurs(_ name: ArraySlice<UInt8>, in parent: WalkItem) -> Bool {
         if name.elementsEqual(replaced) {
             return GitFolder.resolved(parent.localBytes)?.split(separator: .slash).last
@@ -231,7 +231,7 @@ private enum DownloadNames {
         return number.count > 7 && UInt64(String(decoding: number, as: UTF8.self), radix: 36) != nil
     }
 
-    /// Whether the item is a `.magpie` folder that contains `replaced`.
+    /// Whether the item is a `.magpie` folder that contains the backup folder `replaced`.
     static func holdsOurs(_ item: WalkItem) -> Bool {
         item.status.kind == .folder && item.path.name == folder
             && item.folder.rawStatus(of: FileName(folder + [.slash] + replaced)) != nil

@@ -17,9 +17,9 @@ final class TreeBuilder {
     private var pack: [UInt8] = []
     private var waiting: [Waiting] = []
 
-    /// Larger files get blobs of their own.
+    /// The largest file that goes into a pack; larger files get blobs of their own.
     static let packedSizeBytesMax = 256 << 10
-    /// A pack has at least this size, and on average twice as much.
+    /// The minimum size of a pack; the average pack is twice as large.
     private static let packSizeBytesMin = 512 << 10
     private static let waitingCountMax = 16_384
 

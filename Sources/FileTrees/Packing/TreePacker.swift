@@ -33,7 +33,9 @@ package enum TreePacker {
             hasPartialPack: packer.coverage?.hasGaps == true)
     }
 
-    /// The totals that `pack` would reach, reading no file; throws on clashes and limits.
+    /// The entry count and size that `pack` would produce, computed without reading any file.
+    ///
+    /// It throws if paths clash or a limit is exceeded.
     package static func measure(
         _ sources: [PackSource], options: PackOptions = PackOptions()
     ) throws -> TreeProgress {
@@ -231,7 +233,7 @@ private final class EntryPacker {
         case blob(BlobDigest, sizeBytes: Int)
     }
 
-    /// Rereads a file to tell an append from a rewrite, which its size alone cannot.
+    /// Whether the file still begins with `pieces`, which distinguishes an append from a rewrite.
     private func begins(
         _ file: Descriptor, with pieces: [Piece], sizeBytes: UInt64, _ item: WalkItem
     ) throws -> Bool {

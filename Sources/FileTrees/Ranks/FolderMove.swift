@@ -4,9 +4,9 @@ import Model
 package struct FolderMove: Hashable, Sendable {
     /// The rank's sequence number for this move, from 1.
     package var number: UInt64
-    /// The folder.
+    /// The folder's path before it was renamed or removed.
     package var source: TreePath
-    /// Its new path; `nil` when it was removed.
+    /// The folder's new path; `nil` if it was removed.
     package var destination: TreePath?
     /// When the node noticed the move, since 1970.
     package var nanoseconds: Int64
@@ -14,7 +14,7 @@ package struct FolderMove: Hashable, Sendable {
     /// How many of its latest moves a rank remembers.
     package static let countMax = 4_096
 
-    /// Describes a move.
+    /// Describes a rank's rename or removal of a folder.
     package init(number: UInt64, source: TreePath, destination: TreePath?, nanoseconds: Int64) {
         self.number = number
         self.source = source
@@ -33,7 +33,7 @@ package struct FolderMove: Hashable, Sendable {
         }
     }
 
-    /// Moves or removes the entries at and below the folder.
+    /// Applies the folder's rename or removal to the entries at and below its old path.
     func apply<Value>(to entries: inout [TreePath: Value]) {
         let moved = entries.filter { source.contains($0.key) }
         for path in moved.keys { entries[path] = nil }

@@ -4,9 +4,9 @@ package import Model
 ///
 /// It is stored as a tree, with the notes as one more file.
 package struct RankPart {
-    /// Metadata that the merge needs besides the files.
+    /// The metadata that is needed, besides the files, to merge the ranks' checkpoint parts.
     package struct Notes: Hashable, Sendable {
-        /// The folder's entries when the rank started; `nil` if an older release started it.
+        /// The folder's entries at the rank's start; `nil` if an older release started the rank.
         package var initial: [TreePath: EntryVersion]?
         /// The entries unchanged since the rank started; left out because rank 0 has them too.
         package var omitted: Set<TreePath> = []
@@ -23,7 +23,7 @@ package struct RankPart {
 
     /// How a rank's program ended, and the state of its folder then.
     package struct End: Hashable, Sendable {
-        /// How far the folder can be trusted, given the exit; the raw values are stored.
+        /// How reliable a checkpoint is, given how its program exited; the raw values are stored.
         package enum Trust: UInt8, Hashable, Sendable {
             /// The program was killed.
             case none = 0
@@ -33,7 +33,7 @@ package struct RankPart {
             case success = 2
         }
 
-        /// How far the folder can be trusted, given the exit.
+        /// How far the rank's checkpoint folder can be trusted, given how its program exited.
         package var trust: Trust
         /// When the program was interrupted, or else when it ended.
         package var cut: WallTime
@@ -51,21 +51,21 @@ package struct RankPart {
         }
     }
 
-    /// The files.
+    /// The files in the rank's checkpoint part.
     package var listing: FileListing
-    /// The merge metadata.
+    /// The metadata needed to merge this part with the other ranks' parts.
     package var notes: Notes
 
     private static let notesPath = TreePath(unchecked: Array(".magpie-rank-notes".utf8))
     /// The size limit of the encoded notes: enough for the largest tree, at ordinary path lengths.
     private static let notesSizeBytesMax: UInt64 = 512 << 20
 
-    /// Creates a part from its files and notes.
+    /// Creates a rank's checkpoint part from its files and merge metadata.
     package init(_ listing: FileListing, _ notes: Notes) {
         (self.listing, self.notes) = (listing, notes)
     }
 
-    /// Reads a stored part.
+    /// Reads a rank's checkpoint part from its stored tree.
     package init(_ tree: BlobDigest, from source: some BlobSource) throws {
         listing = try FileListing(tree, from: source)
         var reader = ItemReader(source)

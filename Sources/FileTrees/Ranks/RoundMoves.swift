@@ -1,10 +1,11 @@
-/// Tracks the folders that ranks renamed or removed in a round, and where other ranks' files in
-/// them end up.
+/// Tracks the folders that ranks renamed or removed in a checkpoint round, and where other ranks'
+/// files in those folders end up.
 ///
-/// Writes and moves are ordered by the nodes' clocks. If too close to tell, a file survives a
-/// removal but follows a rename, since programs write, synchronize and rename in quick succession.
+/// Writes and moves are ordered by the nodes' clocks. If the times are too close to order, a file
+/// survives a removal but follows a rename, since programs write, synchronize and rename in quick
+/// succession.
 struct RoundMoves {
-    /// Where a file ends up after other ranks' moves.
+    /// Where a rank's file ends up after other ranks have renamed or removed folders.
     enum Fate: Equatable {
         case lies(at: TreePath)
         case removed
@@ -20,10 +21,10 @@ struct RoundMoves {
         let isRemade: Bool
         let isRefilled: Bool
 
-        /// How far the nodes' clocks, and the time at which a move is noticed, may be off.
+        /// The allowance for clock skew between nodes and for delay in noticing a folder move.
         private static let toleranceNanoseconds: UInt64 = 1_000_000_000
 
-        /// Whether the move applies to a file that was written at this time.
+        /// Whether the folder's rename or removal affects a file that was written at `time`.
         func follows(_ time: Int64) -> Bool {
             time <= move.nanoseconds && (move.destination != nil || !isRemade && !isNear(time))
         }
@@ -87,7 +88,8 @@ struct RoundMoves {
         }
     }
 
-    /// Where a rank's file is after other ranks' folder moves; a `nil` time precedes all moves.
+    /// Where a rank's file ends up after other ranks have renamed or removed folders; a `nil` time
+    /// means that it was written before all moves.
     func fate(of path: TreePath, of rank: Int, written time: Int64?) -> Fate {
         let foreign = shared.filter { !$0.ranks.contains(rank) }
         let hits = foreign.indices.filter { foreign[$0].move.source.contains(path) }

@@ -5,7 +5,7 @@ package import Model
 /// Each round applies every rank's changes since the last round: folder moves, then removed files,
 /// then written ones. Only small files' data is read.
 package struct SharedFolder {
-    /// What each rank's folder held at the last round.
+    /// The contents of each rank's folder at the last checkpoint round.
     package struct Memory: Hashable, Sendable {
         struct Rank: Hashable, Sendable {
             var lastMove: UInt64 = 0
@@ -19,7 +19,7 @@ package struct SharedFolder {
     package enum Obstacle: Hashable, Sendable {
         /// A rank has written a file again after another rank renamed its folder.
         case overtaken(TreePath, writer: Int, renamer: Int)
-        /// A rank wrote to a folder outside the checkpoint, and another rank moved that folder in.
+        /// A rank wrote to a folder that another rank then moved into the checkpoint from outside.
         case movedIn(TreePath, writer: Int)
         /// A rank renamed an unknown folder to this path; other ranks' files may belong in it.
         case unseenRename(to: TreePath, renamer: Int)
@@ -37,7 +37,7 @@ package struct SharedFolder {
     package private(set) var listing: FileListing
     /// Each rank's folder state, against which the next round finds changes.
     package private(set) var memory: Memory
-    /// Whether anything but the times of folders has changed.
+    /// Whether any rank has changed anything but folder timestamps in this checkpoint round.
     package private(set) var hasChanges = false
     /// The ranks that have changed anything since their start.
     package private(set) var writers: Set<Int> = []
@@ -45,10 +45,10 @@ package struct SharedFolder {
     package private(set) var conflict: TreePath?
     /// A renamed folder that lacks a rank's files, because that rank has since overwritten them.
     package private(set) var incomplete: TreePath?
-    /// Why the folder must not count as a checkpoint.
+    /// Why the ranks' merged folder is not a valid checkpoint; `nil` if it is valid.
     package private(set) var obstacle: Obstacle?
 
-    /// Whether this is the first round, which also takes the files that rank 0 has not changed.
+    /// Whether this is the first checkpoint round, which also merges rank 0's unchanged files.
     private let isFirst: Bool
     private var moves = RoundMoves()
     private var written: [Change] = []
@@ -60,7 +60,7 @@ package struct SharedFolder {
     /// The ranks whose last rename has an unknown source, with their current paths.
     private var unseen: [(rank: Int, destination: TreePath, paths: Set<TreePath>)] = []
 
-    /// Begins a round from the last round's result, if any.
+    /// Begins a checkpoint round's merge from the last round's result, if any.
     package init(after last: (listing: FileListing, memory: Memory)?) {
         (listing, memory) = last ?? (FileListing(), Memory())
         isFirst = last == nil

@@ -79,7 +79,7 @@ final class DownloadLedger {
         for (shard, records) in unsaved { Self.append(records.bytes, to: "\(folder)/\(shard)") }
     }
 
-    /// The shard for a file, by inode, so that files written together share one.
+    /// The ledger shard for a file, chosen by inode so that files written together share a shard.
     private static func shard(of status: FileStatus) -> UInt64 {
         FileStatus.mixed(status.inode >> 8) % shardCount
     }

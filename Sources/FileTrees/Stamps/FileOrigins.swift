@@ -4,13 +4,14 @@
 package final class FileOrigins {
     /// A local file that is newer than the copy that was sent.
     package struct Edit: Hashable, Sendable {
-        /// Its path in the task's inputs.
+        /// The edited file's path in the task's inputs.
         package let path: TreePath
-        /// Its mtime, since 1970.
+        /// The file's modification time, in nanoseconds since 1970.
         package let nanoseconds: Int64
     }
 
-    /// Recorded in place of a task for a downloaded, unchanged input; any result may replace it.
+    /// The author recorded for a downloaded file that is an unchanged input, instead of a task; any
+    /// result may replace that file.
     static let uploadAuthor = "unchanged upload"
 
     private let upload: UploadCache?
@@ -32,7 +33,7 @@ package final class FileOrigins {
         ledger = DownloadLedger(folder: ledgerFolder)
     }
 
-    /// The earliest edit of an uploaded file; `path` is the local root of the task's inputs.
+    /// The earliest local edit made to a file after its upload; `path` is the uploaded folder.
     ///
     /// Git-ignored files do not count: they are data or results, which other runs write all the
     /// time.
@@ -90,7 +91,7 @@ package final class FileOrigins {
         ledger.author(of: status).map { knows("\($0) follows \(ancestor)") } ?? false
     }
 
-    /// The mtime of a local file; `nil` unless it is as a download wrote it.
+    /// The mtime of a downloaded file; `nil` if it was not downloaded or has changed since.
     package func downloadTime(of path: TreePath, in folder: String) -> Int64? {
         let name = FileName(Array("\(folder)/".utf8) + path.bytes)
         return Descriptor.workingDirectory.status(of: name).flatMap {

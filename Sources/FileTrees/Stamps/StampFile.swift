@@ -1,7 +1,7 @@
 import Glibc
 import Model
 
-/// The file format of upload caches and baselines: `Stamp`s sorted by path.
+/// The file format of upload caches and of unpacked folders' stamps: `Stamp`s sorted by path.
 ///
 /// A header is followed by frames, each with its size and SHA-256. A folder walk visits paths in
 /// the same order, so the file is streamed during the walk.
@@ -65,7 +65,10 @@ final class StampWriter {
 
     convenience init(path: String) { self.init(path: path, draft: nil) }
 
-    /// Starts a stamp file; `draft`, if set, is the temporary file, and is kept if never committed.
+    /// Begins writing a stamp file through a temporary file.
+    ///
+    /// `draft`, if set, is the temporary file's path, and that file is kept even if never
+    /// committed.
     init(path: String, draft: String?) {
         (self.path, keepsDraft) = (path, draft != nil)
         temporary = FileName(

@@ -4,9 +4,9 @@ import Model
 struct Stamp: Hashable, Sendable {
     var path: TreePath
     var status: FileStatus
-    /// The blob ranges that hold the content.
+    /// The blob ranges that hold the file's content.
     ///
-    /// Empty in an unpacked folder's baseline, or if an edit could leave `status` unchanged.
+    /// Empty in the stamps of an unpacked folder, or if an edit could leave `status` unchanged.
     var extents: [Extent] = []
     /// Whether the file was uploaded although Git ignores it; Git then has no copy of it.
     var isIgnored = false

@@ -33,7 +33,7 @@ package struct UploadCache: Sendable {
         return cache
     }
 
-    /// Snapshots this cache as `other`, which later uploads and downloads do not affect.
+    /// Saves a snapshot of this cache as `other`; later transfers do not affect the snapshot.
     package func freeze(as other: UploadCache) {
         let temporary = "\(other.path)\(String(UInt64.random(in: 0 ... .max), radix: 36)).tmp"
         // A hard link suffices: writers replace the file, and never modify it.
@@ -48,7 +48,7 @@ package struct UploadCache: Sendable {
 
 /// Lists the blobs of an upload cache that are worth reusing, each once.
 ///
-/// A blob is left out if less than a quarter of it is still in use, so its files are repacked.
+/// A blob is omitted if less than a quarter of it is still in use, so that its files are repacked.
 package final class ReusableBlobs {
     private let reader: StampReader
     private var unusedBytes: [UInt64: Int32] = [:]
@@ -57,7 +57,7 @@ package final class ReusableBlobs {
     /// Starts at the cache's first file.
     package init(in cache: UploadCache) { reader = StampReader(path: cache.path) }
 
-    /// The next blobs; fewer than `count` only at the end.
+    /// The next batch of reusable blobs; it has fewer than `count` only at the end.
     package func next(atLeast count: Int) -> [BlobDigest] {
         var blobs: [BlobDigest] = []
         while blobs.count < count, let stamp = reader.next() {

@@ -4,13 +4,13 @@ import Glibc
 package struct FileStatus: Hashable, Sendable {
     /// The file type; `nil` for a socket, FIFO or device.
     package var kind: TreeEntryKind?
-    /// Its permissions and sticky bit.
+    /// The permission bits and the sticky bit.
     package var mode: UInt32
-    /// Its size.
+    /// The size in bytes.
     package var sizeBytes: UInt64
-    /// Its mtime, since 1970.
+    /// The modification time, in nanoseconds since 1970.
     package var modifiedNanoseconds: Int64
-    /// Its ctime, since 1970; every change sets it, and no program can set it back.
+    /// The ctime, in nanoseconds since 1970; every change sets it, and no program can set it back.
     package var changedNanoseconds: Int64
     /// The inode number.
     package var inode: UInt64
@@ -53,7 +53,8 @@ enum FileClock {
         timestamp <= now - resolution(of: timestamp)
     }
 
-    /// Waits until `hasPassed`, but at most about one tick, in case the clock is set back.
+    /// Waits until the file clock is past `timestamp`, but at most about one tick, in case the
+    /// clock is set back.
     static func waitUntilPassed(_ timestamp: Int64) {
         for _ in 0..<resolution(of: timestamp) / 1_000_000 + 50 {
             if hasPassed(timestamp) { return }

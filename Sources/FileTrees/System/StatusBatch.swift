@@ -1,9 +1,9 @@
 import Dispatch
 import Glibc
 
-/// The next names of a folder, with their statuses read on all cores.
+/// A batch of a folder's entry names, whose `stat` calls run on all cores.
 ///
-/// On a cold disk or a network file system, most of a walk's time is the wait for these.
+/// On a cold disk or a network file system, a walk spends most of its time waiting for `stat`.
 struct StatusBatch {
     private var names: [ArraySlice<UInt8>] = []
     /// Each name's `stat` result; empty if the batch is too small to read in parallel.
@@ -11,7 +11,7 @@ struct StatusBatch {
     private var position = 0
 
     private static let countMax = 1_024
-    /// How many names a thread takes at a time.
+    /// How many names a thread passes to `stat` in one batch.
     private static let shareCount = 32
 
     init() {}

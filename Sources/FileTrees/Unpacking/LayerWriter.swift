@@ -18,7 +18,7 @@ final class LayerWriter {
     /// How many alternative names are tried per entry.
     private static let besideCountMax = 10_000
 
-    /// Prepares to write.
+    /// Creates a writer that unpacks one tree into a folder that may already hold others.
     ///
     /// - Parameters:
     ///   - folder: The destination.

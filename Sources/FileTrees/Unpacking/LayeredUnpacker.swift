@@ -5,9 +5,9 @@ import Model
 /// Folders are merged; if names clash, the earlier tree wins. Symlinks are never followed, so one
 /// tree's link cannot make a later tree write outside the folder.
 package final class LayeredUnpacker {
-    /// The new paths of entries whose own paths were taken.
+    /// The new paths of entries that were renamed because their own paths already existed.
     package private(set) var renamed = PathTally()
-    /// The entries that were left out because their paths were taken.
+    /// The entries that were left out because their paths already existed.
     package private(set) var displaced = PathTally()
     /// The entries that were left out because of `add`'s `exclusions`.
     package private(set) var excluded = PathTally()
@@ -21,7 +21,7 @@ package final class LayeredUnpacker {
         self.options = options
     }
 
-    /// Unpacks what a tree has at and below a path, with the folders above it.
+    /// Unpacks a tree's entries at and below `path`, together with their parent folders.
     ///
     /// - Parameters:
     ///   - manifest: The tree.
@@ -102,7 +102,7 @@ package final class LayeredUnpacker {
         FileClock.waitUntilPassed(latestChangeNanoseconds)
     }
 
-    /// Unpacks files that `add` deferred, if their paths are still free.
+    /// Unpacks the files that `add` deferred, unless something already exists at their paths.
     package func fill(
         with files: Set<TreePath>, of manifest: TreeManifest, from source: some BlobSource
     ) throws {

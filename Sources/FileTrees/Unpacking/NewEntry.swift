@@ -45,10 +45,10 @@ final class NewEntry {
     /// Whether nothing is written yet, because the content so far equals the existing local file.
     var isUnwritten: Bool { matching != nil }
 
-    /// Writes the next bytes.
+    /// Appends bytes to the new file.
     ///
-    /// A large file is not written while it matches the existing file `target`. From the first
-    /// difference on, it is written as a `PartialFile`.
+    /// For a large file, nothing is written as long as the bytes equal those of the existing file
+    /// `target`. At the first difference, writing to a `PartialFile` begins.
     func write(_ bytes: ArraySlice<UInt8>, for target: [UInt8]? = nil) throws(FileTreeError) {
         if let target, sizeBytes == 0, bytes.count >= PartialFile.sizeBytesMin {
             matching = MatchingFile(named: target, in: folder.file)

@@ -14,9 +14,9 @@ struct OutputFolder {
     }
 
     let file: Descriptor
-    /// Its path in the tree.
+    /// The folder's path in the tree.
     let path: TreePath
-    /// Its path for messages.
+    /// The folder's local path, as shown in messages.
     var localPath: String
     var closing = Closing.nothing
 
@@ -95,7 +95,7 @@ final class FolderStack {
         try? closeAll()
     }
 
-    /// Closes the folders that `path` is not in, and returns its parent.
+    /// Closes the open folders that do not contain `path`, and returns the parent folder of `path`.
     func parent(of path: TreePath) throws(FileTreeError) -> OutputFolder {
         while !folders[folders.count - 1].path.contains(path) { try folders.removeLast().close() }
         return folders[folders.count - 1]

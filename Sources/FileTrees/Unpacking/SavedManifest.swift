@@ -11,7 +11,7 @@ package struct SavedManifest: BlobSource {
     private let file: Descriptor
     private var places: [BlobDigest: (offset: Int, sizeBytes: Int)] = [:]
 
-    /// Opens the copy in a folder; `nil` if it has none, or a damaged one.
+    /// Opens the manifest that was saved in `folder`; `nil` if it is missing or damaged.
     package init?(in folder: String, pageCache: PageCache?) {
         var reader = ByteReader(Files.read("\(folder)/manifest") ?? [])
         guard let root = try? reader.blob(max: TreeLimits.blobSizeBytesMax),
@@ -28,7 +28,7 @@ package struct SavedManifest: BlobSource {
         }
     }
 
-    /// Writes the copy into a folder.
+    /// Saves the manifest's root and pages as files in `folder`.
     package static func save(
         _ manifest: TreeManifest, from source: some BlobSource, in folder: String
     ) throws {
@@ -49,7 +49,7 @@ package struct SavedManifest: BlobSource {
         try write("manifest") { $0.write(index.bytes[...]) }
     }
 
-    /// Reads a page.
+    /// Reads a manifest page from the saved copy.
     package func blob(_ digest: BlobDigest) throws -> [UInt8] {
         guard let place = places[digest], lseek(file.number, off_t(place.offset), SEEK_SET) >= 0,
             let bytes = file.read(count: place.sizeBytes)

@@ -2,24 +2,24 @@ import Model
 
 /// The overlayfs layer that turns one unpacked tree into another.
 ///
-/// Only the pages in which the trees differ are compared, and those that hold their folders.
+/// It compares only the manifest pages that differ, and those with their entries' parent folders.
 package struct TreeDelta {
-    /// The layer's entry count and size.
+    /// The entry count and size of the overlay layer that holds the differences.
     package private(set) var size = TreeProgress()
-    /// Whether the trees share enough to make reusing the old one worthwhile.
+    /// Whether the old and new trees share enough content to make reusing the old one worthwhile.
     package private(set) var isWorthwhile = false
-    /// The new tree's manifest pages that hold the layer's entries; all pages were validated.
+    /// The new tree's manifest pages that hold the delta's entries; all pages were validated.
     private(set) var pages: [BlobDigest] = []
-    /// For each entry of `pages` in order, whether the layer has it.
+    /// For each entry of `pages`, in order, whether it is written to the delta's overlay layer.
     private(set) var isWritten: [Bool] = []
     /// The roots of the subtrees that only the old tree has, in order.
     private(set) var removed: [TreePath] = []
 
-    /// The least `weight` that the trees must share for reuse; they must also share a quarter of
-    /// the old tree.
+    /// The least `weight` that two trees must have in common for the old one to be reused; a
+    /// quarter of the old tree's weight is also required.
     private static let sharedWeightMin: UInt64 = 1 << 20
 
-    /// Compares a tree with one that is unpacked.
+    /// Computes the differences between an already unpacked tree and a new one.
     package init(from old: SavedManifest, to new: TreeManifest, in source: some BlobSource) throws {
         let (before, after) = (
             try PageRun.all(of: old.manifest, from: old), try PageRun.all(of: new, from: source)
@@ -28,7 +28,8 @@ package struct TreeDelta {
         let changed =
             before.filter { !newRuns.contains($0.pages) }
             + after.filter { !oldRuns.contains($0.pages) }
-        // Each parent folder of a page run's entries is in the run, or contains its first entry.
+        // Collect the ancestors of each changed page run's first entry. All other parent folders of
+        // a run's entries are in the run itself.
         let folders = Set(
             changed.flatMap {
                 sequence(first: $0.first.parent, next: \.parent).prefix { !$0.isRoot }
@@ -46,14 +47,14 @@ package struct TreeDelta {
             >= max(Self.sharedWeightMin, TreeProgress(old.manifest.tree).weight / 4)
     }
 
-    /// Fills in the layer's entries, and returns the weight of those that differ.
+    /// Records which entries belong in the delta; returns the unpacking cost of the changed ones.
     private mutating func compare(_ old: PageEntries, _ new: PageEntries) throws -> UInt64 {
         var changed = TreeProgress()
         /// The new tree's folders above the current path.
         var above: [(path: TreePath, index: Int)] = []
-        /// The latest visited path that the new tree removes, or where it has a file or link.
+        /// The last visited path that is deleted, or is a file or link, in the new tree.
         ///
-        /// It already hides the old tree's entries below it, so they need no whiteout.
+        /// It already hides the old tree's entries below it, so they need no overlayfs whiteout.
         var hiding: TreePath?
         var before = try old.next()
         func writeFolders(above path: TreePath) {
@@ -92,7 +93,8 @@ package struct TreeDelta {
     }
 }
 
-/// Consecutive manifest pages: the first starts with an entry, the rest amid a file's extents.
+/// Consecutive manifest pages that are read together: the first starts with an entry, and each
+/// later one starts in the middle of a file's extent list.
 private struct PageRun {
     let first: TreePath
     var pages: ArraySlice<BlobDigest>

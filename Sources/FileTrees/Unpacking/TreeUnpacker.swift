@@ -5,7 +5,7 @@ package import Model
 /// Every entry is created relative to an open folder, and no link of a tree is followed, so a tree
 /// cannot escape the destination.
 package enum TreeUnpacker {
-    /// Unpacks into an existing folder that has none of the tree's names.
+    /// Unpacks a tree into an existing folder in which none of its top-level names exist yet.
     ///
     /// After an error the folder holds some of the entries, but no partial file.
     package static func unpack(

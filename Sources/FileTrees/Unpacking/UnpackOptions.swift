@@ -5,7 +5,7 @@ package struct FileOwner: Hashable, Sendable {
     /// The group's ID.
     package var group: UInt32
 
-    /// Names an owner.
+    /// Creates an owner from Unix user and group IDs.
     package init(user: UInt32, group: UInt32) {
         self.user = user
         self.group = group
@@ -27,6 +27,6 @@ package struct UnpackOptions {
     /// Whether to abort unpacking; polled for each entry, and about once per MiB.
     package var isCanceled: () -> Bool = { false }
 
-    /// Unpacks as the calling user, without a baseline.
+    /// Creates the default options: the calling user owns the files, and no stamps are written.
     package init() {}
 }

@@ -3,15 +3,16 @@ import Model
 /// Detects another daemon with this node's key (a copied data directory, or a stolen key), and
 /// decides which one stops.
 ///
-/// This process stops if a member refuses it and the other daemon replies that it is older. Both
-/// are required, so neither a member nor a key thief alone can stop a node. An older process stops
-/// only if every member refuses it. A node that reaches no member queries its own former address.
+/// This process stops if a member refuses it as a duplicate and the other daemon reports a longer
+/// uptime. Both are required, so neither a member nor a key thief alone can stop a node. The older
+/// process stops only if every member refuses it. A node that reaches no member queries its own
+/// former address.
 struct DuplicateDetector: Sendable {
     /// What `Membership` does next; actions are performed in order.
     enum Action {
         /// Ask whether another process with this node's key runs at this address.
         case query(PeerAddress)
-        /// Answer a possible duplicate's query with this process's age.
+        /// Answer a possible duplicate's query with this process's uptime.
         case answer(nonce: UInt64, PeerAddress)
         /// No earlier process answered at this node's former address: start normally.
         case start
@@ -43,7 +44,7 @@ struct DuplicateDetector: Sendable {
     private(set) var duplicate: Duplicate?
     /// The members that accept another process as this node; bounded by the cluster size.
     private(set) var refusers: Set<NodeID> = []
-    /// The other process's address, as reported in the latest refusal.
+    /// The address of the other process with this node's key, from the latest member's refusal.
     private var reportedAddress: PeerAddress?
     /// The shared rate limit for queries and answers sent to possible duplicates.
     private var messageLimit: RateLimit
@@ -60,7 +61,9 @@ struct DuplicateDetector: Sendable {
 
     // MARK: The check at startup
 
-    /// Whether the node waits for an earlier process to answer; it does nothing else meanwhile.
+    /// Whether the starting node waits to see if an earlier process with its key still answers.
+    ///
+    /// The node does nothing else meanwhile.
     var isCheckingAtStartup: Bool { startupCheck != nil }
 
     /// When the startup check for a duplicate next queries or times out.
@@ -117,7 +120,7 @@ struct DuplicateDetector: Sendable {
         return actions
     }
 
-    /// Handles a member's refusal of `boot` in favour of another process at `address`.
+    /// Handles a member's report that it refuses process `boot` as a duplicate of one at `address`.
     mutating func refused(
         _ boot: BootID, by member: NodeID, for address: PeerAddress, table: MemberTable,
         context: NodeContext, emit: (GossipEffect) -> Void
@@ -159,7 +162,7 @@ struct DuplicateDetector: Sendable {
             via: .datagram)
     }
 
-    /// Answers a query with this process's age; `nil` over the rate limit.
+    /// Answers a possible duplicate's query with this process's uptime; `nil` over the rate limit.
     mutating func answer(
         _ nonce: UInt64, at address: PeerAddress, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> Outgoing? {

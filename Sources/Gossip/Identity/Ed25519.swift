@@ -91,7 +91,7 @@ package enum Hash {
     }
 }
 
-/// The library must be initialised once before it is used.
+/// Initialises libsodium, which must happen once before it is used.
 private enum Library {
     static let isReady: Bool = {
         precondition(sodium_init() >= 0, "libsodium could not be initialised")

@@ -17,8 +17,9 @@ extension Identity {
     /// Whether to gossip a node's statements: true for members and explicitly evicted nodes.
     func sharesStatements(of node: NodeID) -> Bool { key(of: node) != nil || isEvicted(node) }
 
-    /// Plans a node's eviction; `isCascading` also evicts all nodes that it admitted, directly or
-    /// not, which otherwise stay members.
+    /// Plans a node's eviction.
+    ///
+    /// The nodes that it admitted, directly or not, are evicted too only if `isCascading`.
     func planEviction(of node: NodeID, isCascading: Bool, time: WallTime) -> Eviction {
         let cascade = isCascading ? ring?.admitted(by: [node], isTransitive: true) ?? [] : []
         let nodes = [node] + cascade.filter { !isEvicted($0) }

@@ -26,9 +26,9 @@ struct Identity: Sendable {
     /// What a committed rotation of this node's key means for this process.
     enum Rotation {
         case unchanged
-        /// The rotation is this process's own, and the new key is now in use.
+        /// This process requested the key rotation, and now uses the new key.
         case completed
-        /// Another holder of the old key has rotated it.
+        /// Another process that has this node's old key has rotated that key.
         case superseded
     }
 
@@ -93,7 +93,7 @@ struct Identity: Sendable {
 
     // MARK: Admissions
 
-    /// Whether this node may admit a joiner, which it may unless its key is being rotated.
+    /// Whether this node may admit a joiner: always, except while its key is being rotated.
     ///
     /// A rotation lists the nodes that the old key admitted, and would omit the joiner.
     func mayAdmit(at now: Instant) -> Bool { admissionsPausedUntil <= now }
@@ -131,8 +131,9 @@ struct Identity: Sendable {
 
     /// The certificates of a node's key rotations and eviction, to send to a peer.
     ///
-    /// A peer that was offline may not know the signer's key. So a voter that never rotated its own
-    /// key, which all nodes therefore know, re-signs certificates about other nodes.
+    /// A peer that was offline may not know the signer's key. So this node re-signs certificates
+    /// about other nodes if it is a voter and has never rotated its key, since all nodes know that
+    /// key.
     func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
         guard let ring else { return [] }
         let known = ring.certificates(about: node)
@@ -142,7 +143,7 @@ struct Identity: Sendable {
         return known.map { certify($0.ringChange) ?? $0 }
     }
 
-    /// Decides whether to accept a change that a peer has sent.
+    /// Decides whether to accept a key-ring change that a peer has sent.
     ///
     /// Each node learns the voters from the lock's leader. A change whose signer is not a known
     /// voter is ignored, because the leader will send it again.
@@ -179,7 +180,7 @@ struct Identity: Sendable {
         return .evictedSelf
     }
 
-    /// Whether this node has never learned the voters, and this change evicts it.
+    /// Whether the change evicts this node before this node has ever learned who the voters are.
     ///
     /// A node evicted before its first lease never hears from a leader, so it accepts its eviction
     /// from any member. That is safe: a member could block the join anyway, and all other changes

@@ -5,7 +5,7 @@ import Model
 /// The nonce is drawn after the second appears, so a reply proves that both ran at once.
 struct Inquiry: Sendable {
     let node: NodeID
-    /// The known process instance, which is queried.
+    /// The boot ID of the known process instance whose liveness is being checked.
     let boot: BootID
     let address: PeerAddress
     /// The nonce that the reply must echo.
@@ -15,20 +15,20 @@ struct Inquiry: Sendable {
     var nextAsk: Instant
     /// How many queries were sent.
     var asked = 0
-    /// The new instance's alive message, applied if the known one does not reply.
+    /// The alive message of the peer's new process, applied if its known process does not reply.
     var contender: AliveStatement?
 
-    /// The most queries per inquiry.
+    /// The most queries in one liveness check of a peer's process instance.
     static let asksMax = 3
 
     var due: Instant { min(nextAsk, endsAt) }
 }
 
-/// The inquiries in progress, at most one per node.
+/// The running liveness checks of peers' known process instances, at most one per node.
 struct Inquiries: Sendable {
     private var active: [NodeID: Inquiry] = [:]
 
-    /// The most concurrent inquiries; a refused one is retried at the new instance's next message.
+    /// The most concurrent liveness checks; any more are retried at the new process's next message.
     static let activeMax = 256
 
     var count: Int { active.count }
@@ -42,7 +42,7 @@ struct Inquiries: Sendable {
         return true
     }
 
-    /// Keeps the newest alive message from the node's competing instances.
+    /// Stores an alive message from a process that competes for a node's ID, if it is the newest.
     mutating func contend(_ alive: AliveStatement) {
         guard let known = active[alive.subject]?.contender else {
             active[alive.subject]?.contender = alive
@@ -51,7 +51,7 @@ struct Inquiries: Sendable {
         if alive.isNewer(than: known) { active[alive.subject]?.contender = alive }
     }
 
-    /// Records that the query was sent, and schedules the next.
+    /// Records that a liveness query was sent to `node`, and schedules its retry.
     mutating func ask(_ node: NodeID, at now: Instant, interval: Duration) {
         guard var inquiry = active[node] else { return }
         inquiry.asked += 1
@@ -60,11 +60,11 @@ struct Inquiries: Sendable {
         active[node] = inquiry
     }
 
-    /// Ends an inquiry, whatever its outcome.
+    /// Ends the liveness check of `node`'s process instance, whatever its outcome.
     @discardableResult
     mutating func end(_ node: NodeID) -> Inquiry? { active.removeValue(forKey: node) }
 
-    /// The inquiries that are due for a retry or timeout, sorted by node.
+    /// The liveness checks that are due for a retry or timeout, sorted by node.
     func due(at now: Instant) -> [Inquiry] {
         active.values.filter { $0.due <= now }.sorted { $0.node < $1.node }
     }

@@ -6,23 +6,23 @@ import Model
 /// address. Otherwise the original is challenged. If it replies within `instanceTimeout`, the new
 /// instance is refused as a duplicate. If not, the new instance takes over.
 struct InstanceArbiter: Sendable {
-    /// Whether a new instance is accepted.
+    /// Whether a peer's new process instance is accepted.
     enum Decision {
         case accept
-        /// The instance is not accepted yet; send these challenges, if any.
+        /// The peer's process instance is not accepted yet; send these challenges, if any.
         case wait([Outgoing])
     }
 
-    /// A step to take, in order, when an inquiry ends.
+    /// A step to perform when the liveness check of a peer's known process instance ends.
     ///
-    /// `accept` handles held packets, which may change the state that later steps see.
+    /// Order matters: `accept` handles held packets, which may change what later steps see.
     enum Action {
         case send(Outgoing)
         /// Accept this process instance of the node.
         case accept(BootID, of: NodeID, PeerSession.Proof)
         /// Record that the original instance replied, and forget the node's other instances.
         case confirm(AuthenticPacket)
-        /// Count a duplicate, and send it a `refusal` if its address is known.
+        /// Count a duplicate process of the node, and send it a `refusal` if its address is known.
         case reject(BootID, of: NodeID, at: PeerAddress?)
         /// Apply the new instance's alive message, held while the original was being checked.
         case adopt(AliveStatement)
@@ -30,7 +30,7 @@ struct InstanceArbiter: Sendable {
         case refresh(NodeID)
     }
 
-    /// The pending liveness checks of original instances.
+    /// The pending checks of whether a peer's original process still runs, after a second appeared.
     private(set) var inquiries = Inquiries()
 
     /// When a liveness check of an original instance is next retried or times out.
@@ -38,7 +38,7 @@ struct InstanceArbiter: Sendable {
 
     // MARK: New instances
 
-    /// Decides whether to accept an instance that has proven that it runs.
+    /// Decides whether to accept a peer's new process, which has proven that it is running.
     mutating func arbitrate(
         _ boot: BootID, of node: NodeID, _ proof: PeerSession.Proof, sessions: inout PeerSessions,
         table: MemberTable, context: inout NodeContext, emit: (GossipEffect) -> Void
@@ -50,7 +50,7 @@ struct InstanceArbiter: Sendable {
             switch proof.channel {
             case .datagram:
                 proof.source == original.address || proof.source == sessions[node]?.source
-            // Stream challenges are sent to the address in the member table, so compare that one.
+            // A stream challenge goes to the member table's address, so compare with that address.
             case .stream: table.address(of: node) == original.address
             }
         guard !isAtSameAddress else { return .accept }
@@ -99,8 +99,8 @@ struct InstanceArbiter: Sendable {
         }
         actions.append(.confirm(packet))
         for pending in sessions[node]?.pending ?? [] where pending.boot != inquiry.boot {
-            // Reject only instances that were running before the inquiry began. A later one may be
-            // the original, restarted after its reply.
+            // Reject only processes that were running before the liveness check began. A later one
+            // may be the original, restarted after its reply.
             guard let proof = pending.proof, proof.at <= inquiry.begun else { continue }
             let address = proof.channel == .datagram ? proof.source : nil
             actions.append(.reject(pending.boot, of: node, at: address))
@@ -112,7 +112,7 @@ struct InstanceArbiter: Sendable {
         return actions
     }
 
-    /// Repeats a due challenge, or lets the newest instance replace an original that stayed silent.
+    /// Challenges a peer's original process again or, at the timeout, accepts its newest process.
     mutating func timeOut(
         _ inquiry: Inquiry, sessions: PeerSessions, context: NodeContext
     ) -> [Action] {
@@ -139,7 +139,8 @@ struct InstanceArbiter: Sendable {
         inquiries.prolong(until: context.now + context.configuration.instanceTimeout)
     }
 
-    /// The refusal to send to a duplicate; `nil` if it is in fact the accepted instance.
+    /// The message that tells a duplicate process that it is refused; `nil` if it is the accepted
+    /// one.
     ///
     /// Pass only an `address` that the duplicate replied from, so that no third party is flooded.
     func refusal(

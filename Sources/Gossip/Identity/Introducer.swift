@@ -32,12 +32,11 @@ struct Introducer: Sendable {
         return .toAnyKey(message, member, at: address, cluster: cluster)
     }
 
-    /// Introduces this node to the seeds that are due in this reconnection round, except those at a
-    /// live member's address.
+    /// Introduces this node to the seeds that are due, except those at a live member's address.
     ///
     /// This finds members whose stored addresses are all out of date
-    /// (`Docs/Internals/Decisions/0041`). The seed's ID is unknown, so the frame names no receiver.
-    /// A member that gets it probes this node, which reveals its address.
+    /// (`Docs/Internals/Decisions/0041`). A seed's ID is unknown, so the frame has no receiver ID.
+    /// A member that receives it probes this node, and so reveals its own address.
     mutating func contactSeeds(
         isLeaving: Bool, table: MemberTable, identity: Identity
     ) -> [Outgoing] {

@@ -1,7 +1,7 @@
 import Model
 
-/// A peer's credentials: its admissions, its key rotations, or the changes that reject the
-/// receiver.
+/// A peer's credentials: its admissions and key rotations, or the key-ring changes that explain why
+/// it rejects the receiver.
 ///
 /// Each is signed on its own, so it is safe to accept even if replayed, or before any challenge.
 struct Introduction {

@@ -13,7 +13,7 @@ package struct JoinToken: Hashable, Sendable {
         var tokenKey: PublicKey
         /// The member that issued the token.
         var inviter: NodeID
-        /// When it expires, by wall clocks.
+        /// The wall-clock time at which the token expires.
         var expiry: WallTime
         /// The issuer's signature over the other fields.
         var signature: [UInt8]

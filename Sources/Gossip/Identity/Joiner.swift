@@ -9,7 +9,7 @@ struct Joiner: Sendable {
         case giveUp(GossipEffect)
     }
 
-    /// How a join ends when a seed answers.
+    /// The result of a join request that a seed has answered.
     enum Outcome {
         case admitted(Welcome)
         case refused(JoinRefusal)

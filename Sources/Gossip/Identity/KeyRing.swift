@@ -7,15 +7,15 @@ import Model
 struct KeyRing: Sendable {
     /// The result of adding an admission.
     enum Verdict: Hashable, Sendable {
-        /// The node is newly certified.
+        /// The node's admission was verified and added to the key ring.
         case added
-        /// The node was certified already.
+        /// The node is already in the key ring.
         case known
-        /// The sponsor or token issuer is not certified here yet.
+        /// The sponsor or token issuer is not in this key ring yet.
         case orphan
         /// The sponsor or token issuer was evicted, and the eviction did not exempt this node.
         case void
-        /// A signature is wrong, or it is for another cluster.
+        /// The admission has an invalid signature, or is for another cluster.
         case forged
         /// There is no room for one more member.
         case full
@@ -25,7 +25,7 @@ struct KeyRing: Sendable {
     let cluster: ClusterID
     private let scheme: any SignatureScheme
     var mutation: GossipMutation?
-    /// Each node's keys; evicted nodes stay, since they certify their earlier admissions.
+    /// Each node's keys; evicted nodes are kept, to verify the admissions that they signed earlier.
     private var keys = NodeMap<KeyHistory>()
     private var positions = NodeMap<Int>()
     private var shared: [Shared<Admission>] = []
@@ -65,7 +65,7 @@ struct KeyRing: Sendable {
 
     var isFull: Bool { count >= KeyRing.membersMax }
 
-    /// Adds an admission whose sponsor and token issuer are already certified.
+    /// Adds an admission whose sponsor and token issuer are already in the key ring.
     mutating func add(_ admission: Admission) -> Verdict {
         let id = admission.nodeKey.id
         guard keys[id] == nil else { return .known }
@@ -126,7 +126,7 @@ struct KeyRing: Sendable {
         return found.sorted().map { shared[$0].value }
     }
 
-    /// Whether a certified member issued this invitation to this cluster; ignores expiry.
+    /// Whether an admitted member issued this invitation to this cluster; ignores expiry.
     func isInvitationValid(_ invitation: JoinToken.Invitation) -> Bool {
         guard invitation.cluster == cluster, let inviter = keys[invitation.inviter] else {
             return false
@@ -138,8 +138,8 @@ struct KeyRing: Sendable {
         }
     }
 
-    /// Which keys signed an admission and its invitation, as indices into the sponsor's and the
-    /// issuer's `KeyHistory`; `inviter` is `nil` if they are one node.
+    /// Which keys signed an admission and its join token, as indices into the sponsor's and the
+    /// issuer's `KeyHistory`; `inviter` is `nil` if the sponsor issued the token.
     private struct Signers: Sendable {
         var admitter: Int
         var inviter: Int?
@@ -164,7 +164,7 @@ struct KeyRing: Sendable {
         return Signers(admitter: signer, inviter: inviter)
     }
 
-    /// Whether the signers are certified, and their keys are valid for this admission.
+    /// Whether sponsor and token issuer are in the key ring, with keys valid for this admission.
     private func areKnown(_ signers: Signers, of admission: Admission) -> Bool {
         let node = admission.nodeKey.id
         guard let admitter = keys[admission.admitter],
@@ -213,10 +213,10 @@ struct KeyRing: Sendable {
 
     func knows(_ mark: FencingToken) -> Bool { ringChanges.contains { $0.ringChange.mark == mark } }
 
-    /// Applies a change, which the caller must have verified as committed.
+    /// Applies a key-ring change, which the caller must have verified as committed.
     ///
     /// - Returns: The nodes whose admissions it voids, sorted, not counting the evicted ones; `nil`
-    ///   if the change was known.
+    ///   if the change was already applied.
     mutating func changeRing(_ certificate: KeyRingChangeCertificate) -> [NodeID]? {
         let mark = certificate.ringChange.mark
         guard !knows(mark) else { return nil }
@@ -261,7 +261,7 @@ struct KeyRing: Sendable {
         }
     }
 
-    /// The nodes that these nodes admitted, sorted; if `isTransitive`, indirectly too.
+    /// The nodes admitted by any of `nodes`, sorted; `isTransitive` includes indirect admissions.
     func admitted(by nodes: [NodeID], isTransitive: Bool) -> [NodeID] {
         var parents = Set(nodes)
         var found: Set<NodeID> = []

@@ -8,7 +8,7 @@ package struct PublicKey: Hashable, Comparable, Sendable {
     /// The size of every key.
     package static let sizeBytes = 32
 
-    /// Takes a key's bytes; traps when there are not `sizeBytes` of them.
+    /// Creates a key from its bytes; traps unless there are exactly `sizeBytes`.
     package init(bytes: [UInt8]) {
         precondition(bytes.count == PublicKey.sizeBytes, "a public key has 32 bytes")
         self.bytes = bytes
@@ -26,7 +26,7 @@ package struct PublicKey: Hashable, Comparable, Sendable {
             bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: 0, as: UInt64.self) })
     }
 
-    /// Orders by bytes.
+    /// Orders keys by their bytes.
     package static func < (left: PublicKey, right: PublicKey) -> Bool {
         left.bytes.lexicographicallyPrecedes(right.bytes)
     }
@@ -88,7 +88,7 @@ package struct NodeKey: Sendable {
         id = owner ?? publicKey.id
     }
 
-    /// The same key pair with the ID of the node that rotated to it.
+    /// A copy of this key pair under the ID of `node`, which keeps its ID after a key rotation.
     package func owned(by node: NodeID) -> NodeKey {
         NodeKey(publicKey: publicKey, secret: secret, scheme: scheme, id: node)
     }

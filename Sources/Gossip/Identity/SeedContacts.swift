@@ -16,7 +16,7 @@ struct SeedContacts: Sendable {
         self.addresses = Array(addresses.prefix(Joiner.seedsMax))
     }
 
-    /// Counts one round, and returns the seeds to contact in it.
+    /// Counts one reconnection round, and returns the seeds to contact in it.
     mutating func nextRound(isAnyMemberMissing: Bool) -> [PeerAddress] {
         guard isAnyMemberMissing else {
             (roundsLeft, backoffRounds) = (0, 1)

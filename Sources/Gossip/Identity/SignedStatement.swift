@@ -2,7 +2,7 @@ import Model
 
 /// An alive, leave or suspect message: signed by one member, and valid in one cluster.
 protocol SignedStatement {
-    /// The member whose key must have signed it.
+    /// The member whose key must have signed the statement.
     var author: NodeID { get }
     var signature: [UInt8] { get set }
     /// The bytes that are signed.

@@ -26,7 +26,7 @@ struct Sponsor {
         self.packet = packet
     }
 
-    /// Decides the request; a new admission is added to the key ring and persisted.
+    /// Decides on a join request; a new admission is added to the key ring and persisted.
     func decide(
         tokens: TokenStore, requiring level: FeatureLevel, identity: inout Identity,
         context: NodeContext,
@@ -98,7 +98,7 @@ struct Sponsor {
         return forward(then: .welcome)
     }
 
-    /// What to do instead of admitting a new node; `nil` when this node may admit it.
+    /// The actions that refuse or forward a join request; `nil` if this node may admit the joiner.
     private func objection(
         tokens: TokenStore, identity: Identity, context: NodeContext
     ) -> [Action]? {
@@ -118,16 +118,17 @@ struct Sponsor {
                 return [.refuse(refusal)]
             }
         } else if !context.mutation.isOn(.admitsByAnyToken) {
-            // Meanwhile, a provisional refusal tells the joiner that the issuer was asked.
+            // Until the token's issuer replies, a provisional refusal tells the joiner to wait.
             return forward(then: .refuse(.inviterAsked))
         }
         guard identity.mayAdmit(at: context.now) else { return [.refuse(.inviterAsked)] }
         return identity.ring?.isFull == true ? [.refuse(.full)] : nil
     }
 
-    /// Forwards the request to the token's issuer, which answers the joiner directly.
+    /// Forwards a join request to the token's issuer, which answers the joiner directly.
     ///
-    /// Only a holder of the token's secret gets this far, so nobody else can flood the issuer.
+    /// Only requests that prove the token's secret are forwarded, so others cannot flood the
+    /// issuer.
     private func forward(then next: Action) -> [Action] {
         guard packet.count <= GossipMessage.joinRequestSizeBytesMax else {
             return [.refuse(.malformed)]

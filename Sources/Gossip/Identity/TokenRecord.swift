@@ -4,7 +4,7 @@ package import Model
 package struct TokenRecord: Hashable, Sendable {
     /// The token's public key.
     package var tokenKey: PublicKey
-    /// When it expires, by this node's wall clock.
+    /// When the token expires, by this node's wall clock.
     package var expiry: WallTime
     /// How many nodes the token may admit; `nil` for no limit.
     package var usesMax: UInt32?

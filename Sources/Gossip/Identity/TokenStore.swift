@@ -27,7 +27,7 @@ struct TokenStore: Sendable {
         guard let cluster = identity.cluster else { throw .notMember }
         var rows = forgetExpired(at: wall).map(MembershipRows.forgetToken)
         guard records.count < TokenStore.tokensMax else { throw .tooMany }
-        // The boot ID and the counter make the label unique; the node's key makes the seed secret.
+        // Derive the token's seed: unique by boot ID and counter, and secret by the node's key.
         issuedCount += 1
         var label = ByteWriter()
         label.raw("token".utf8)

@@ -70,8 +70,8 @@ extension Membership {
         return false
     }
 
-    /// Accepts a process instance that proved it runs, unless the original needs a liveness check
-    /// first; returns whether it was accepted.
+    /// Accepts a peer's process that has proven to be running, unless the peer's original process
+    /// must first be checked for liveness; returns whether it was accepted.
     private mutating func arbitrate(
         _ packet: AuthenticPacket, _ proof: PeerSession.Proof, emit: (GossipEffect) -> Void
     ) -> Bool {
@@ -86,7 +86,7 @@ extension Membership {
         return true
     }
 
-    /// Accepts an instance, and handles the packets that were held for it.
+    /// Accepts a peer's process instance, and handles its packets that were held until then.
     private mutating func accept(
         _ boot: BootID, of node: NodeID, _ proof: PeerSession.Proof, emit: (GossipEffect) -> Void
     ) {

@@ -52,7 +52,7 @@ extension Membership {
     /// Requests go only to known addresses, so an unknown sender gets no reply.
     mutating func lookUpSender(_ node: NodeID, emit: (GossipEffect) -> Void) {
         guard antiEntropy.admitsSenderLookup(at: context.now) else { return }
-        // Ask the sender too, and introduce this node: either key may have been rotated.
+        // Ask the sender for its admission, and send it ours: either key may have been rotated.
         send(.wantAdmission(node), to: node, via: .datagram, emit: emit)
         introduce(to: node, emit: emit)
         guard let member = table.drawOther(using: &context.random) else { return }

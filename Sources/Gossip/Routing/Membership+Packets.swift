@@ -1,6 +1,7 @@
 import Model
 
-/// Routes packets: in through the authenticator and the sessions to a handler, out through the sealer.
+/// Routes incoming packets through `PacketAuthenticator` and `PeerSessions` to their handlers, and
+/// outgoing ones through `PacketSealer`.
 extension Membership {
     /// Authenticates and handles a packet that has passed the size and rate limits.
     mutating func open(_ packet: Packet, emit: (GossipEffect) -> Void) {
@@ -27,7 +28,7 @@ extension Membership {
             notifyRejected(envelope.sender, answering: envelope, emit: emit)
         case .retiredKey(let node):
             emit(.dropped(reason: "retired key"))
-            // Tell the sender of its own key rotation, which a crash may have made it miss.
+            // Tell the sender that its key was rotated; a crash may have made it miss that.
             if node != id, packet.channel == .stream { notifyRejected(node, emit: emit) }
         case .badSignature(let node):
             emit(.dropped(reason: "bad signature"))

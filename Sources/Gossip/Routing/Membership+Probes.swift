@@ -98,7 +98,7 @@ extension Membership {
         send(.toMember(ack, packet.sender, via: packet.channel, source: packet.source), emit: emit)
     }
 
-    /// Seals an ack for the origin of an indirect ping, and hands it to the helper.
+    /// Answers an indirect ping: signs and encrypts an ack for `origin`, and sends it via `helper`.
     mutating func acknowledgeIndirectly(
         _ number: UInt64, origin: NodeID, helper: NodeID, emit: (GossipEffect) -> Void
     ) {

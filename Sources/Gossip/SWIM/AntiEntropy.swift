@@ -30,18 +30,18 @@ struct AntiEntropy: Sendable {
 
     // MARK: Scheduling
 
-    /// Makes the first exchange due at once, if members were restored from disk.
+    /// Makes the first member-list exchange due at once, if members were restored from disk.
     mutating func didRestore(_ table: MemberTable, at now: Instant) {
         if table.count > 0 { nextDeadline = now }
     }
 
-    /// Postpones the first exchange, since a joiner has just got its sponsor's member list.
+    /// Postpones the first member-list exchange, since a joiner just got its sponsor's list.
     mutating func didJoin(context: NodeContext) {
         nextDeadline = context.now + context.configuration.exchangeInterval
         skippedCount = 0
     }
 
-    /// Puts the first exchange at a random point of its interval.
+    /// Schedules the first member-list exchange at a random point of the exchange interval.
     mutating func stagger(table: MemberTable, context: inout NodeContext) {
         let interval = AntiEntropy.interval(table: table, context: context)
         nextDeadline = context.now + context.random.duration(upTo: interval)
@@ -73,9 +73,10 @@ struct AntiEntropy: Sendable {
         repairCount = 0
     }
 
-    /// Notes a differing fingerprint; returns whether to exchange member lists with its sender.
+    /// Records a mismatching member-list fingerprint; returns whether to exchange lists with
+    /// `sender`.
     ///
-    /// An exchange is due once all fingerprints have differed for a probe interval, or four while
+    /// An exchange is due once all fingerprints have differed for one probe interval, or four while
     /// rumours are spreading. Each exchange doubles that wait, since under churn the lists never
     /// agree.
     mutating func memberListsDiffered(

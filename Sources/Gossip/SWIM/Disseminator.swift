@@ -10,7 +10,8 @@ struct Disseminator: Sendable {
     private var nextGossip: Instant = .distantFuture
     /// When the last gossip packets went out.
     private var lastGossip: Instant = .zero
-    /// The last member that repeated a refuted accusation; the next datagram to it refutes again.
+    /// The last member that sent an accusation which this node had already refuted; the next
+    /// datagram to that member repeats the refutation.
     private var uninformed: NodeID?
     /// Another component's payload, piggybacked on probes and acks.
     private(set) var payload: [UInt8] = []
@@ -63,7 +64,7 @@ struct Disseminator: Sendable {
         _ alive: AliveStatement, leave: LeaveStatement?, isNewMember: Bool, context: NodeContext
     ) {
         if let leave {
-            // Don't gossip a member first seen after it left; anti-entropy spreads its entry.
+            // Don't gossip a leave message of a member that was unknown; anti-entropy spreads it.
             if !isNewMember { spread(.leave(leave), context: context) }
             return
         }
@@ -74,7 +75,7 @@ struct Disseminator: Sendable {
         spread(.alive(alive), context: context)
     }
 
-    /// Dequeues rumours that arrived by stream, since their sender, a sponsor, gossips them.
+    /// Dequeues rumours that a sponsor sent by stream, since the sponsor gossips them itself.
     mutating func forget(_ rumours: [Rumour]) { queue.drop(rumours) }
 
     /// Notes a member that has missed this node's refutation.
@@ -114,7 +115,8 @@ struct Disseminator: Sendable {
         return (rumours, sizeBytes < Disseminator.newsSizeBytesMax ? payload : [])
     }
 
-    /// The rumours for a retried ping; uses no queued ones, since the receiver is probably down.
+    /// The rumours to piggyback on a retried ping; none are taken from the queue, since the
+    /// receiver is probably down.
     mutating func loadRepeat(
         for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
         context: NodeContext
@@ -134,8 +136,8 @@ struct Disseminator: Sendable {
             rumours.append(.suspect(accusation))
         }
         if sessions.isOutdated(receiver, in: table), let alive = table[receiver]?.alive {
-            // The table's alive message is from another instance of the receiver. Send it, so that
-            // the receiver overrides it or detects a duplicate.
+            // The stored alive message is from another process with the receiver's ID. Send it, so
+            // that the receiver overrides it or detects a duplicate.
             rumours.append(.alive(alive))
         }
         if uninformed == receiver {
@@ -194,7 +196,7 @@ struct Disseminator: Sendable {
         let targets = table.drawOthers(
             fanout, using: &context.random, skippedMax: GossipConfiguration.recentJoinersMax
         ) { joiners.hasSponsor($0, at: now) }
-        // No targets means that sponsors send these rumours to every peer, so drop the queue.
+        // With no targets, sponsors keep every peer up to date, so drop the queued rumours.
         if targets.isEmpty { queue = RumourQueue() }
         return targets
     }

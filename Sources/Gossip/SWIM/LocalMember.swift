@@ -41,7 +41,7 @@ struct LocalMember: Sendable {
 
     // MARK: Announcements
 
-    /// Resumes with an incarnation above the one on disk.
+    /// Restores this node's state, with an incarnation higher than the one on disk.
     mutating func restore(_ rows: MembershipRows) {
         isUnsaved = true
         for stored in rows.members where stored.subject == alive.subject {
@@ -131,8 +131,8 @@ struct LocalMember: Sendable {
         guard other.boot != alive.boot else {
             return .override(other.incarnation, duplicateAt: nil)
         }
-        // The signer is an earlier process whose rows were lost, or a running duplicate. Rate-limit
-        // overrides, since a duplicate would override this node in turn.
+        // The signer is an earlier process of this node whose stored state was lost, or a running
+        // duplicate. Rate-limit overrides, since a duplicate would override this node in turn.
         guard admitsRefutation(at: now, emit: emit) else { return .ignore }
         return .override(other.incarnation, duplicateAt: other.address)
     }

@@ -11,7 +11,7 @@ struct Member: Sendable {
     var leave: LeaveStatement?
     /// Why the member is suspect or dead.
     var accusations = Accusations()
-    /// The timer since the first accusation; it can run while `state` is still alive.
+    /// The suspicion timer, started by the first accusation; it can run while `state` is `.alive`.
     var suspicion: Suspicion?
 
     var aliveMessageLimit: RateLimit?
@@ -39,13 +39,13 @@ struct Member: Sendable {
 
     /// The accusation to forward as evidence of the member's death, preferably the one by `node`.
     ///
-    /// `nil` with only one accuser: then this node was more likely cut off itself.
+    /// `nil` if there is only one accuser, since it is then more likely that this node was cut off.
     func evidenceOfDeath(for node: NodeID) -> SuspectStatement? {
         guard state == .dead, accusations.count > 1 else { return nil }
         return accusations[node] ?? accusations.statements.first
     }
 
-    /// The accusation to send the member so that it refutes (Lifeguard §IV.C, buddy system).
+    /// The accusation to send to the member, so that it refutes it (Lifeguard §IV.C, buddy system).
     ///
     /// `nil` while only a few nodes suspect the member. Its acks satisfy those nodes, whereas a
     /// refutation is gossiped to every node and written to every disk.

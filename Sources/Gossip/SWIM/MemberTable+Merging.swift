@@ -7,15 +7,15 @@ extension MemberTable {
         case accepted(Accepted)
         /// The message is old, over the member's rate limit, or already handled.
         case ignored
-        /// The subject's admission is missing, so the message cannot be verified.
+        /// The message cannot be verified, because its node's admission is missing.
         case unknownSubject
         case forged
     }
 
     // MARK: Alive messages
 
-    /// Checks that an alive message is new, signed and within its subject's rate limit; decodes its
-    /// metadata.
+    /// Checks that an alive message is new, signed and within its member's rate limit, and decodes
+    /// its metadata.
     ///
     /// An evicted member's message is stored at once, only so that the member appears in listings.
     mutating func screen(

@@ -15,7 +15,7 @@ struct MemberTable: Sendable {
     private(set) var suspects: Set<NodeID> = []
     /// A counter that rises whenever a member changes, for cheap change detection.
     private(set) var revision: UInt64 = 0
-    /// A digest of what the members have said about themselves.
+    /// A hash of the members' alive and leave messages, by which nodes compare member lists.
     private(set) var fingerprint: UInt64 = 0
 
     init(owner: NodeID) {
@@ -32,7 +32,6 @@ struct MemberTable: Sendable {
 
     // MARK: Queries
 
-    /// How many members there are.
     var count: Int { members.count }
 
     subscript(node: NodeID) -> Member? { members[node]?.value }

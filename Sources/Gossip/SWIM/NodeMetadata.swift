@@ -12,8 +12,9 @@ package struct NodeMetadata: Hashable, Sendable {
     package var labels: [String]
     /// Whether the node accepts tasks.
     package var isEligible: Bool
-    /// The node's timeout preset, which should be the cluster's; `nil` if its version sends none,
-    /// or one that this version does not know.
+    /// The node's timeout preset, which should match the cluster's.
+    ///
+    /// It is `nil` if the node's release sends no preset, or one that this release does not know.
     package var profile: TimingProfile?
     /// The feature level of the node's software.
     package var features = FeatureLevel.initial

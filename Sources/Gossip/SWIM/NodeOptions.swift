@@ -28,7 +28,7 @@ package struct NodeOptions: Hashable, Sendable {
     /// The bytes of node metadata reserved for `NodeReport.keptRoom` and `missingFiles`.
     package static let headroomBytes = 128
 
-    /// Makes the options of a daemon that has every default.
+    /// Creates the options of a daemon that uses only defaults.
     package init() {}
 
     /// An option's value, or `nil` for its default; a long value is cut, and ends in a hash.

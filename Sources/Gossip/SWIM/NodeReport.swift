@@ -8,7 +8,8 @@ package struct NodeReport: Hashable, Sendable {
     package var abilities: UInt8
     /// One bit for each thing that is wrong with the node now.
     package var troubles: UInt16 = 0
-    /// Fingerprints of the allowed directories and capabilities; `nil` if they did not fit.
+    /// Hashes of the directories and capabilities that the node allows tasks; `nil` if they did not
+    /// fit into the report.
     package var grants: [UInt32]?
     /// The CPU architecture, as `uname -m` prints it.
     package var architecture: String?

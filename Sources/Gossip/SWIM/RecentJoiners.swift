@@ -9,7 +9,8 @@ struct RecentJoiners: Sendable {
     private var ends: [NodeID: Instant] = [:]
     /// When the last of the joiners stops counting as recent.
     private var lastEnd: Instant = .zero
-    /// Until when there are over `recentJoinersMax` recent joiners, who then get normal gossip.
+    /// Until this time, recent joiners exceed `recentJoinersMax`, so they get rumours by normal
+    /// gossip instead of from their sponsors.
     private var crowdedUntil: Instant = .zero
     /// For each joiner that this node sponsored, how many of the buffered rumours it already has.
     private var sponsored: [NodeID: Int] = [:]
@@ -27,7 +28,7 @@ struct RecentJoiners: Sendable {
         ends[node].map { now < $0 && crowdedUntil <= now } ?? false
     }
 
-    /// Records a join through any sponsor.
+    /// Records that a node has joined, whichever member sponsored it.
     mutating func came(_ node: NodeID, until end: Instant, at now: Instant) {
         ends = ends.filter { now < $0.value }
         guard ends.count < GossipConfiguration.recentJoinersMax || ends[node] != nil else {
@@ -44,7 +45,8 @@ struct RecentJoiners: Sendable {
         sponsored[node] = ends[node] == nil ? nil : news.count
     }
 
-    /// Buffers a rumour for sponsored joiners; if the buffer is full, they get it from others.
+    /// Buffers a rumour for the joiners that this node sponsors; if full, leaves it to other
+    /// members.
     ///
     /// For batching, each rumour postpones the send to `instant`, but not past the first rumour's
     /// `end`.

@@ -94,9 +94,9 @@ struct RumourQueue: Sendable {
         return taken
     }
 
-    /// The queued admission of the member that a rumour is about, to send along with it.
+    /// The queued admission of the member that a rumour is about, to send with that rumour.
     ///
-    /// Without it, every receiver that lacks the admission would request it.
+    /// Otherwise every receiver that lacks the admission would request it.
     private func untold(admissionOf topic: Rumour.Topic, besides taken: [Rumour]) -> Waiting? {
         guard case .state(let node) = topic, let admission = waiting[.admission(node)],
             !taken.contains(where: { $0.topic == .admission(node) })
@@ -106,8 +106,8 @@ struct RumourQueue: Sendable {
 
     /// Counts one send of a rumour; returns whether it stays queued.
     ///
-    /// Accusations are sent twice as often: fingerprints do not show who has missed them, and after
-    /// a partition many sends go to unreachable members.
+    /// Accusations are sent twice as often: member-list fingerprints do not show who has missed
+    /// them, and after a partition many sends go to unreachable members.
     private mutating func told(_ topic: Rumour.Topic, tellingsMax: Int) -> Bool {
         guard let tellings = waiting[topic]?.tellings else { return false }
         if tellings == 0 { untoldCount -= 1 }

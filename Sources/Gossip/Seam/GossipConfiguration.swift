@@ -14,10 +14,10 @@ package struct GossipConfiguration: Hashable, Sendable {
     ///
     /// Allow a few round trips, but leave indirect probes half of `probeInterval`.
     package var probeTimeout: Duration
-    /// How often queued rumours are sent, besides those piggybacked on probes; 10 ms up to
-    /// `probeInterval`.
+    /// How often queued rumours are gossiped, apart from piggybacking on probes.
     ///
-    /// Rumours that were never sent go out eight times as fast.
+    /// It ranges from 10 ms to `probeInterval`. Rumours that were never sent wait an eighth as
+    /// long.
     package var rumourInterval: Duration
     /// How often a node exchanges its member list with a random member; 1 s…10 min.
     ///
@@ -47,7 +47,8 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// `lan`), the default tolerates 5 s of silence, including 1 s for the probe to fail, and
     /// detects a killed node within 6 s (`DetectionTests`).
     package var suspicionFactor = 3.15
-    /// An unconfirmed suspicion lasts this many times longer; β of Lifeguard §IV.B, 1…10.
+    /// How many times longer an unconfirmed suspicion lasts than a fully confirmed one; 1…10, β of
+    /// Lifeguard §IV.B.
     package var suspicionStretch = 6.0
     /// How many direct pings an unanswered probe sends, evenly spaced; 1…10.
     ///
@@ -80,7 +81,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// The largest datagram payload that other components may send, in bytes.
     package static let datagramPayloadSizeBytesMax =
         Channel.datagramSizeBytesMax - Envelope.overheadSizeBytes(via: .datagram) - 8
-    /// How many packets of one source address are verified in a second.
+    /// The most packets per second that are verified from one source address.
     package static let packetsPerSecondMax = 4_000
     /// How many undecryptable datagrams get a signature check per second, over all sources.
     ///

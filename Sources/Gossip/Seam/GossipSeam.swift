@@ -31,7 +31,8 @@ package enum GossipEvent: Sendable {
 package enum GossipEffect: Sendable {
     /// Send bytes to a node at this address; they may be lost.
     ///
-    /// A stream's peer must have that node's key; `.none` accepts any key, as for an unknown seed.
+    /// On a stream, the peer must prove that node's key. The node ID `.none` accepts any key, as
+    /// for an unknown seed.
     case send([UInt8], to: PeerAddress, of: NodeID, via: Channel)
     /// Deliver a member's payload to another component; it is verified, and not a replay.
     case deliver([UInt8], from: NodeID, via: Channel)
@@ -43,7 +44,7 @@ package enum GossipEffect: Sendable {
     case persist([DurableWrite])
     /// This node has joined the cluster through this sponsor.
     case joined(sponsor: NodeID)
-    /// A seed refused.
+    /// A seed refused this node's request to join.
     case joinRefused(JoinRefusal)
     /// No seed answered.
     case joinUnreachable
@@ -72,9 +73,9 @@ package enum GossipEffect: Sendable {
 
 /// Why a seed refuses a joiner.
 package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
-    /// The token is for another cluster.
+    /// The join token is for another cluster.
     case wrongCluster = 1
-    /// The token has expired.
+    /// The join token has expired.
     case expiredToken = 2
     /// No member issued the token, or the joiner does not know its secret.
     case badToken = 3
@@ -87,13 +88,13 @@ package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
     /// The request was forwarded to the token's issuer, which alone can admit the joiner and may
     /// still reply.
     case inviterAsked = 7
-    /// The token was revoked.
+    /// The join token was revoked.
     case revokedToken = 8
-    /// The token has reached its limit of uses.
+    /// The join token has reached its limit of uses.
     case usedToken = 9
     /// The joiner's key was evicted.
     case evicted = 10
-    /// The token's issuer was evicted, which invalidates its tokens.
+    /// The join token's issuer was evicted, which invalidates its tokens.
     case evictedInviter = 11
     /// The joiner is a member, but used a key that has since been rotated.
     case retiredKey = 12
@@ -106,21 +107,21 @@ package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
 
 /// A member's liveness as this node sees it.
 package enum MembershipState: UInt8, Hashable, Sendable {
-    /// Answers probes.
+    /// The member answers probes.
     case alive = 1
-    /// Failed a probe; still has time to refute the suspicion.
+    /// The member failed a probe, but still has time to refute the suspicion.
     case suspect = 2
-    /// Did not refute a suspicion in time.
+    /// The member did not refute a suspicion in time.
     case dead = 3
-    /// Sent a leave message.
+    /// The member sent a leave message.
     case left = 4
-    /// Was evicted, or was admitted by an evicted node.
+    /// The member was evicted, or its admission was voided by another node's eviction.
     case evicted = 5
 }
 
 /// One entry of the member list.
 package struct MemberInfo: Hashable, Sendable {
-    /// The member.
+    /// The member's node ID.
     package var id: NodeID
     /// The member's listen address.
     package var address: PeerAddress

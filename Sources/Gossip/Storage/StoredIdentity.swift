@@ -7,7 +7,7 @@ package struct StoredIdentity: Sendable {
     /// The node's ID.
     package let node: NodeID
 
-    /// Reads the disk of the node with this key; `nil` before it has become a member.
+    /// Loads the identity of the node with this key from its disk; `nil` if it is not yet a member.
     package init?(_ image: DurableImage, of key: NodeKey) throws(CodecError) {
         let rows = try MembershipRows(image)
         guard let genesis = rows.genesis else { return nil }

@@ -23,13 +23,14 @@ package enum GossipMutation: String, MutationSwitch {
     /// A stale reply counts as proof that a node's old process still runs, so a node that has moved
     /// is refused as a duplicate.
     case believesOldAnswers
-    /// A node stops on one member's unverified refusal, so one stolen key can stop all nodes.
+    /// A node stops when one member calls it a duplicate, without verifying that, so one stolen key
+    /// can stop all nodes.
     case obeysRefusal
     /// Any member accepts any join token without asking its issuer, so use limits and revocation
     /// are bypassed.
     case admitsByAnyToken
-    /// Evictions signed by any member are accepted, not only a voter's, so one stolen key can evict
-    /// all other nodes.
+    /// Evictions signed by any member are accepted, not only those signed by a voter, so one stolen
+    /// key can evict all other nodes.
     case believesAnyAmendment
     /// Packets from evicted nodes are still accepted.
     case hearsEvicted

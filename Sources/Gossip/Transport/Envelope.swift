@@ -38,9 +38,8 @@ package struct Envelope {
         return writer.bytes
     }
 
-    /// Reads the fixed header; `nil` when this can't be an envelope of this cluster.
-    ///
-    /// Counters begin with 1.
+    /// Parses the envelope's header; `nil` if it is malformed, for another cluster, or has counter
+    /// 0.
     static func open(_ bytes: [UInt8], cluster: ClusterID) -> Envelope? {
         guard bytes.count > overheadSizeBytes else { return nil }
         var reader = ByteReader(bytes)

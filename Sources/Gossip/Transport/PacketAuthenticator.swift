@@ -15,13 +15,14 @@ struct PacketAuthenticator: Sendable {
         case drop(String)
         /// The key ring has no admission of the sender.
         case unknownSender(NodeID)
-        /// A stream frame in the name of an evicted node.
+        /// A stream frame that claims to come from an evicted node.
         case evicted(Envelope)
-        /// Signed with a key that the sender has rotated.
+        /// The packet is signed with a key that the sender has since replaced.
         case retiredKey(NodeID)
-        /// Forged, or signed with a new key that this node has not heard of.
+        /// The packet is forged, or signed with a new key that this node has not heard of.
         case badSignature(NodeID)
-        /// Signed by a member but encrypted for another key: one side has missed the other's rotation.
+        /// The datagram is signed by a member but encrypted for another key: one side has missed
+        /// the other's key rotation.
         case undecryptable(Envelope)
     }
 
@@ -136,7 +137,7 @@ struct PacketAuthenticator: Sendable {
         return unauthenticatedLimit.admits(at: now) ? .foreignJoinRequest(request) : .drop("busy")
     }
 
-    /// Drops an evicted node's packet, except a join request, so that the refusal can say why.
+    /// Drops an evicted node's packet; a join request passes, so that it is refused with a reason.
     private mutating func evicted(
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {

@@ -7,16 +7,17 @@ import Model
 /// only if it has the same address, or the known instance is silent. A replaced instance that
 /// answers a challenge is reinstated, because it was there first.
 struct PeerSession: Sendable {
-    /// A boot ID that has not yet shown that it is alive.
+    /// A peer's new process instance that has not been accepted yet.
     struct Pending: Sendable {
         var boot: BootID
-        /// When the instance was last challenged, on any channel.
+        /// When the peer's process instance was last challenged, on any channel.
         var asked: Instant
         /// When each channel last carried a challenge; channels may reach different addresses.
         var askedVia: [Channel: Instant] = [:]
-        /// The instance's authentic packets, held until it answers a challenge.
+        /// Authentic packets from an unproven process, held until that process answers a challenge.
         var held: [Packet] = []
-        /// The instance's challenge reply, kept while another instance may still run.
+        /// This process instance's reply to a challenge, kept while another instance of the peer
+        /// may still be running.
         var proof: Proof?
     }
 
@@ -33,7 +34,7 @@ struct PeerSession: Sendable {
     /// A process instance that was accepted and later replaced.
     struct Former: Hashable, Sendable {
         var boot: BootID
-        /// The instance's address, if known; it may reappear there when its successor is gone.
+        /// The replaced process's address, if known; it may return there after its successor ends.
         var address: PeerAddress?
     }
 
@@ -63,10 +64,10 @@ struct PeerSession: Sendable {
     static let formerPerSecondMax = 16
     /// How many times per second one member is sent the member list, which may be large.
     static let memberListsPerSecondMax = 4
-    /// How many admission lookups per second are answered for one member.
+    /// The most admission lookups per second that are answered for one member.
     ///
-    /// An honest member stays below it: it sends at most
-    /// `GossipConfiguration.questionsPerSecondMax`, plus as many about unknown senders.
+    /// An honest member sends fewer: at most `GossipConfiguration.questionsPerSecondMax`, plus the
+    /// same number again about unknown senders.
     static let questionsPerSecondMax = 64
     /// The most unproven boot IDs tracked; the least recently challenged is dropped first.
     static let pendingMax = 4
@@ -77,22 +78,23 @@ struct PeerSession: Sendable {
     /// The minimum time between two challenges to one instance.
     static let challengeInterval: Duration = .milliseconds(100)
 
-    /// Whether a packet is worth verifying: not a replay, and not from a former instance.
+    /// Whether a packet is worth verifying: neither a replay, nor from a replaced process of the
+    /// peer.
     ///
-    /// A few datagrams of former instances pass anyway, without changing state, to detect an
-    /// instance that still runs beside its duplicate.
+    /// A few datagrams from replaced processes pass anyway, without changing state, to detect a
+    /// process that still runs beside its duplicate.
     mutating func admits(
         _ boot: BootID, _ counter: UInt64, via channel: Channel, at now: Instant
     ) -> Bool {
         if let greeting, greeting == (boot, counter) { return false }
         if boot == self.boot { return window(channel).accepts(counter) }
         guard isRetired(boot) else { return true }
-        // Only a datagram can reinstate an instance, so stream frames must not use up the limit.
+        // Only a datagram can reinstate a former process, so save the rate limit for datagrams.
         guard channel == .datagram else { return false }
         return PeerSession.admits(&formerLimit, PeerSession.formerPerSecondMax, at: now)
     }
 
-    /// Whether the rate limit allows another challenge to a former instance.
+    /// Whether the rate limit allows another challenge to a replaced process of the peer.
     mutating func admitsFormer(at now: Instant) -> Bool {
         PeerSession.admits(&formerLimit, PeerSession.formerPerSecondMax, at: now)
     }
@@ -175,20 +177,20 @@ struct PeerSession: Sendable {
         return true
     }
 
-    /// Stores the proof of a pending instance without accepting the instance yet.
+    /// Stores a pending process instance's challenge reply, without accepting the instance yet.
     mutating func prove(_ boot: BootID, _ proof: Proof) {
         expect(boot, at: proof.at)
         guard let index = pending.firstIndex(where: { $0.boot == boot }) else { return }
         pending[index].proof = proof
     }
 
-    /// Records that the accepted instance has replied, and forgets all pending ones.
+    /// Records that the peer's accepted process has replied, and forgets its unproven processes.
     mutating func vouch(at now: Instant) {
         pending = []
         vouchedAt = now
     }
 
-    /// Adds a pending instance; if the list is full, drops the least recently challenged.
+    /// Adds a peer's unproven process instance; a full list drops the least recently challenged.
     mutating func expect(_ boot: BootID, at now: Instant) {
         guard !pending.contains(where: { $0.boot == boot }) else { return }
         if pending.count >= PeerSession.pendingMax,

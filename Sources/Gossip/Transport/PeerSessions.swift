@@ -19,10 +19,11 @@ struct PeerSessions: Sendable {
         case challenged(nonce: UInt64, PeerAddress)
         /// The packet answers this node's challenge to a new instance.
         case proven(PeerSession.Proof)
-        /// A replaced instance has answered a challenge sent after its successor was accepted.
+        /// A peer's replaced process has answered a challenge sent after its replacement was
+        /// accepted.
         ///
-        /// It is reinstated, because it still runs and was there first. `successor` is the instance
-        /// that it displaces, if that runs at another address.
+        /// The old process is reinstated, because it still runs and was there first. `successor` is
+        /// the replacement, if that runs at another address.
         case revived(PeerSession.Proof, successor: Instance?)
         /// The packet is from a new instance that has not answered a challenge.
         case unproven
@@ -34,7 +35,7 @@ struct PeerSessions: Sendable {
     /// The peers last heard from directly, the latest first.
     private(set) var recentlyHeard: [NodeID] = []
 
-    /// The length of `recentlyHeard`: a few times the number of helpers of a probe.
+    /// The maximum length of `recentlyHeard`: a few times the helper count of an indirect probe.
     private static let recentlyHeardMax = 16
     /// The size of a challenge: its kind, its nonce and a boot ID.
     private static let challengeSizeBytes = 17
@@ -48,17 +49,17 @@ struct PeerSessions: Sendable {
     /// The peers that have a session, sorted.
     var peers: [NodeID] { sessions.keys.sorted() }
 
-    /// Whether the table's entry is not from the accepted instance: the peer has restarted or is
-    /// duplicated.
+    /// Whether `table` lacks the boot ID that the peer has proven, as when the peer has restarted
+    /// or is duplicated.
     func isOutdated(_ node: NodeID, in table: MemberTable) -> Bool {
         guard let boot = sessions[node]?.boot else { return table.state(of: node) == nil }
         return table.boot(of: node) != boot
     }
 
-    /// The address to send to for a member.
+    /// The address at which to reach a member.
     ///
-    /// Until the accepted instance has announced its address, a datagram goes to the request's
-    /// `source`, or else to the address from which the instance answered its challenge.
+    /// Until the member's accepted process has announced an address, a datagram goes to the
+    /// request's `source`, or else to the address from which that process answered its challenge.
     func address(
         of node: NodeID, via channel: Channel, source: PeerAddress?, table: MemberTable
     ) -> PeerAddress? {
@@ -68,7 +69,7 @@ struct PeerSessions: Sendable {
         return source ?? sessions[node]?.source ?? table.address(of: node)
     }
 
-    /// The peer's accepted instance, or else the one in its alive message.
+    /// The peer's accepted process instance, or else the instance in its alive message.
     func knownInstance(of node: NodeID, table: MemberTable, context: NodeContext) -> Instance? {
         guard !context.mutation.isOn(.believesNewest), table.state(of: node) != .left else {
             return nil
@@ -95,9 +96,9 @@ struct PeerSessions: Sendable {
     ) -> Verdict {
         let isCurrent = sessions[packet.sender]?.boot == packet.boot
         if case .challenge(let nonce, let boot) = packet.message {
-            // Answer even an instance that is not accepted. Otherwise two nodes that have each
-            // accepted the other's duplicate would deadlock. The answer is no larger than the
-            // challenge, so it cannot amplify traffic.
+            // Answer a challenge even from a process that is not accepted. Otherwise two nodes that
+            // have each accepted the other's duplicate would deadlock. The answer is no larger than
+            // the challenge, so it cannot amplify traffic.
             if isCurrent { sessions[packet.sender]?.take(packet.counter, via: packet.channel) }
             guard boot == context.boot, let address = replyAddress(for: packet, table: table) else {
                 return .ignored(nil)
@@ -127,8 +128,8 @@ struct PeerSessions: Sendable {
             && sessions[envelope.sender, default: PeerSession()].admitsQuestion(at: context.now)
     }
 
-    /// Records a live member's first packet if its instance and address match the table; returns
-    /// whether it was recorded.
+    /// Records a live member's first datagram if its boot ID and address match the member table;
+    /// returns whether it was recorded.
     mutating func recordGreeting(_ packet: AuthenticPacket, table: MemberTable) -> Bool {
         let node = packet.sender
         return packet.channel == .datagram && table.state(of: node) == .alive
@@ -141,7 +142,7 @@ struct PeerSessions: Sendable {
         sessions[node]?.admitsMemberList(at: now) == true
     }
 
-    /// Whether a member's request for one admission is within its rate limit.
+    /// Whether a member is within its rate limit for looking up single admissions.
     mutating func admitsLookup(from node: NodeID, at now: Instant) -> Bool {
         sessions[node]?.admitsQuestion(at: now) == true
     }
@@ -173,7 +174,7 @@ struct PeerSessions: Sendable {
         return held
     }
 
-    /// Stores a new instance's proof until the known instance has been checked for liveness.
+    /// Stores a new process's challenge reply during the liveness check of the known process.
     mutating func keep(_ proof: PeerSession.Proof, of boot: BootID, _ node: NodeID) {
         sessions[node, default: PeerSession()].prove(boot, proof)
     }
@@ -185,7 +186,7 @@ struct PeerSessions: Sendable {
         sessions[packet.sender]?.vouch(at: now)
     }
 
-    /// Saves the accepted instance's address before its alive message is replaced.
+    /// Saves the address of a peer's accepted process, before its alive message is replaced.
     mutating func keepAddress(in alive: AliveStatement) {
         let node = alive.subject
         guard sessions[node]?.source == nil, sessions[node]?.boot == alive.boot else { return }
@@ -197,7 +198,7 @@ struct PeerSessions: Sendable {
 
     // MARK: Challenges
 
-    /// Holds an unproven instance's packet if there is room, and makes a challenge if one is due.
+    /// Buffers an unproven process's packet if there is room; returns a challenge if one is due.
     mutating func hold(
         _ packet: AuthenticPacket, table: MemberTable, key: NodeKey, context: NodeContext
     ) -> (challenge: Outgoing?, isHeld: Bool) {
@@ -219,7 +220,7 @@ struct PeerSessions: Sendable {
             .asks(packet.boot, via: packet.channel, at: now)
     }
 
-    /// Challenges a replaced instance, within the rate limit for such instances.
+    /// Challenges a peer's replaced process, within the rate limit for replaced processes.
     mutating func challengeRetired(
         _ boot: BootID, of node: NodeID, at address: PeerAddress, key: NodeKey, context: NodeContext
     ) -> Outgoing? {
@@ -229,8 +230,8 @@ struct PeerSessions: Sendable {
 
     /// Challenges a dead member at one of its earlier addresses.
     ///
-    /// The member's original instance may still run there. If it and this node have each accepted a
-    /// duplicate of the other, neither would otherwise make contact.
+    /// The member's original process may still run there. If that process and this node have each
+    /// accepted a duplicate of the other, neither would otherwise make contact.
     mutating func challengeEarlierAddress(
         of node: NodeID, table: MemberTable, key: NodeKey, context: inout NodeContext
     ) -> Outgoing? {
@@ -242,11 +243,11 @@ struct PeerSessions: Sendable {
         return challengeRetired(former.boot, of: node, at: address, key: key, context: context)
     }
 
-    /// The nonce of a challenge to an instance.
+    /// The nonce with which to challenge a peer's process instance.
     ///
     /// It is derived, not stored, so a flood of replays cannot evict a pending challenge. It
-    /// changes whenever an instance is accepted, so an answer proves that its sender still ran
-    /// after that. It differs by channel, because the channels may reach different addresses.
+    /// changes whenever an instance is accepted, so a reply proves that its sender ran after that
+    /// acceptance. It differs by channel, because the channels may reach different addresses.
     func nonce(
         for node: NodeID, _ boot: BootID, via channel: Channel, periodsAgo: Int64 = 0, key: NodeKey,
         context: NodeContext
@@ -262,7 +263,7 @@ struct PeerSessions: Sendable {
         return key.derive(label.bytes).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// Whether this process has issued this nonce in this period or the one before.
+    /// Whether this process issued this challenge nonce in the current or previous `noncePeriod`.
     func isRecentNonce(
         _ number: UInt64, for node: NodeID, _ boot: BootID, via channel: Channel, key: NodeKey,
         context: NodeContext
@@ -275,7 +276,7 @@ struct PeerSessions: Sendable {
 
     // MARK: Helpers
 
-    /// Treats a replaced instance's packet as a replay, unless that instance is still running.
+    /// Treats a packet from a peer's replaced process as a replay, unless that process still runs.
     private func classifyRetired(
         _ packet: AuthenticPacket, key: NodeKey, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> Verdict {

@@ -5,7 +5,7 @@ struct ReplayWindow: Hashable, Sendable {
     private var highest: UInt64
     private var seen: [UInt64]
 
-    /// How far behind the highest counter a packet may come.
+    /// How far a packet's counter may lag behind the highest one seen and still be accepted.
     static let width: UInt64 = 1_024
 
     /// Opens a window in which every counter up to `floor` counts as seen.

@@ -2,11 +2,11 @@ package import Model
 
 /// The status of a stream's peer, according to the key that it authenticated with.
 package enum StreamStanding: Hashable, Sendable {
-    /// A member, under its newest key.
+    /// The stream's peer is a member and uses its newest key.
     case member(NodeID)
     /// A non-member, which may only ask to join or present a new key, briefly and in small frames.
     case unauthenticated(NodeID, frameSizeBytesMax: Int)
-    /// A node using a key it has since rotated; it is notified and treated as unauthenticated.
+    /// The peer uses a retired key; it is told so, and is treated as unauthenticated.
     case retired(NodeID, frameSizeBytesMax: Int)
 
     /// The peer's node ID.

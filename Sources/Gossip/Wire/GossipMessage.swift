@@ -11,8 +11,8 @@ enum GossipMessage: Sendable {
     case pingRequest(number: UInt64, target: NodeID)
     /// A ping on behalf of `origin`, whose direct ping failed; reply through the sender.
     case indirectPing(number: UInt64, origin: NodeID, [Rumour])
-    /// Answers an indirect ping with an `ack` packet that is sealed for the origin. The helper
-    /// forwards it, and can neither forge nor change it.
+    /// Answers an indirect ping with an `ack` packet that is signed and encrypted for `origin`. The
+    /// helper forwards it, and can neither forge nor change it.
     case indirectAck(number: UInt64, origin: NodeID, packet: [UInt8])
     /// A helper's report that its indirect ping got no reply either (Lifeguard §IV.A).
     case nack(number: UInt64)
@@ -44,8 +44,10 @@ enum GossipMessage: Sendable {
     /// A whole `joinRequest` packet, forwarded unchanged to the issuer of its token.
     case passedOn(ArraySlice<UInt8>)
 
-    /// Proves the sender's membership or new key, or explains why the receiver is rejected; holds
-    /// admissions, key-ring changes and an alive message, and is signed with `key`.
+    /// Credentials that prove the sender's membership or new key, or show why the receiver is
+    /// rejected.
+    ///
+    /// They are admissions, key-ring changes and an alive message. The packet is signed with `key`.
     case introduction(key: PublicKey, [Rumour])
 
     /// A joiner's credentials.
@@ -81,7 +83,7 @@ enum GossipMessage: Sendable {
         case passedOn = 19
         case introduction = 20
 
-        /// Whether an unknown key may send this kind; such a payload starts with that key.
+        /// Whether this kind is accepted from an unknown key; its payload starts with that key.
         var isUnauthenticated: Bool {
             switch self {
             case .joinRequest, .joinReply, .joinRefused, .introduction: true

@@ -4,7 +4,7 @@ import Model
 struct AliveStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64
-    /// The announcing process instance; two live ones mean that the node is duplicated.
+    /// The boot ID of the announcing process; two live ones mean that the node is duplicated.
     var boot: BootID
     var address: PeerAddress
     /// The metadata's original bytes, so that any version can verify the signature.

@@ -94,7 +94,7 @@ struct LeaseClient: Sendable {
         emit(.sessionLapsed(lapsed.id))
     }
 
-    /// Lapses the current session if it is the one that the leader has refused as dead.
+    /// Ends the current session if it is session `id`, which the leader has rejected as expired.
     mutating func sessionRefused(
         _ id: SessionID, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {
@@ -104,9 +104,7 @@ struct LeaseClient: Sendable {
     /// Stops renewing, and opens no further session.
     mutating func halt() { isHalted = true }
 
-    /// Forgets the last session, which a new generation of the lock does not know.
-    ///
-    /// Queued requests carry over.
+    /// Forgets the last session, unknown to the lock's new generation; queued requests are kept.
     mutating func enterNewGeneration() { lastSession = nil }
 
     /// Returns, once, the row that records this machine's ID on a disk that has no session yet.
@@ -119,9 +117,7 @@ struct LeaseClient: Sendable {
 
     // MARK: Claims
 
-    /// Queues requests for tasks, or denies them.
-    ///
-    /// Returns `false` if there is no usable session.
+    /// Queues requests to claim tasks, or denies them; `false` if there is no usable session.
     mutating func acquire(_ tasks: [AcquireRequest], emit: (LockEffect) -> Void) -> Bool {
         precondition(tasks.count <= LockConfiguration.operationsMax, "a batch is too large")
         guard let session = usableSession else {
@@ -208,7 +204,7 @@ struct LeaseClient: Sendable {
         guard let current, current.id == id, let sent = renewals.finish(number) else { return }
         leaseLength = min(length, sent.lengthMax)
         renewals.scheduleNext(at: sent.sentAt + renewalInterval)
-        // Count from when the renewal was sent, so that the holder's lease ends first.
+        // Count from when the renewal was sent, so the lease ends here earlier than on the leader.
         let start = configuration.mutation.isOn(.countsFromAnswer) ? now : sent.sentAt
         let extended = LockSession(id: id, leaseUntil: start + trustedLength)
         guard extended.leaseUntil > current.leaseUntil else { return }
@@ -248,7 +244,8 @@ struct LeaseClient: Sendable {
         if adoption?.limit == limit { adoption?.isGuarded = true }
     }
 
-    /// Returns the lease limit to confirm to the leader, once guard and disk have its deadline.
+    /// Returns the lease limit to acknowledge to the leader, once the shortened deadline has
+    /// reached both the guard and the disk.
     mutating func takeAdoptedLimit(writes: LockWriteQueue) -> LeaseLimit? {
         guard adoption?.isGuarded == true,
             writes.count(ofRow: LockSessionRow.key) == 0
@@ -355,7 +352,8 @@ struct LeaseClient: Sendable {
 
     /// Stores the session on disk.
     ///
-    /// A lost write normally just ends the lease early, so only a lease shortening waits for it.
+    /// Only shortening a lease waits for this write; otherwise a lost write just ends the lease
+    /// early.
     private mutating func store(
         _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {

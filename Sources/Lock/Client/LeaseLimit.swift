@@ -13,6 +13,6 @@ package struct LeaseLimit: Hashable, Sendable {
     let length: Duration
     /// Identifies the leader's term and last lease-length change; the confirmation echoes it.
     let nonce: UInt64
-    /// The leader that asks.
+    /// The leader that requests the shorter lease.
     let leader: NodeID
 }

@@ -7,7 +7,7 @@ struct RenewalTracker: Sendable {
         let number: UInt64
         /// Whether the previous renewal is still unanswered.
         let isRetry: Bool
-        /// How long the leader may wait to batch it with other renewals.
+        /// How long the leader may delay this renewal to batch it with others.
         let batchDelay: Duration
     }
 
@@ -80,10 +80,9 @@ struct RenewalTracker: Sendable {
         return isAwaited && answerDue <= now
     }
 
-    /// Records a new renewal.
+    /// Records that a lease renewal is being sent.
     ///
-    /// An unanswered one is retried, unbatched, after the request timeout: the leader may have
-    /// changed.
+    /// If unanswered at the request timeout, it is retried unbatched: the leader may have changed.
     mutating func begin(
         to recipient: NodeID?, batchDelay: Duration, timeout: Duration, interval: Duration,
         at now: Instant

@@ -109,10 +109,10 @@ struct RequestQueue: Sendable {
         inFlight?.recipients = (known.filter { $0 != node } + [node]).suffix(Self.recipientsMax)
     }
 
-    /// Matches a reply to the request in flight, and ends that request.
+    /// Matches a reply to the request in flight, and completes that request.
     ///
-    /// An empty reply postpones a key-ring change, so that the operations behind it go first. If a
-    /// late copy of it is applied anyway, no harm is done: key-ring changes are idempotent.
+    /// An empty reply postpones a key-ring change, so that the operations queued behind it run
+    /// first. A late copy of the change may still be applied, which is harmless: it is idempotent.
     ///
     /// - Returns: The answers in order, none if the request was postponed, or `nil` if the reply
     ///   does not match.

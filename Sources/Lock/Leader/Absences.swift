@@ -1,6 +1,6 @@
 import Model
 
-/// Tracks absent nodes whose claims are kept for them, and how long each has had no lease.
+/// Tracks the absent nodes that have waiting claims, and how long each has had no lease.
 ///
 /// An absence starts when the node's session expired or, if later, when the leader was elected: no
 /// node can return without a leader. Other members only display the leader's figures.
@@ -11,7 +11,7 @@ struct Absences: Sendable {
         var length: Duration
     }
 
-    /// A node's absence, whose start may be in the future.
+    /// A period in which claims wait for an absent node; its start may be in the future.
     struct Absence: Hashable, Sendable {
         var start: Instant
         /// The node's last session; a new session ends the absence.
@@ -28,7 +28,7 @@ struct Absences: Sendable {
     private static let validity = 16
 
     private let requestTimeout: Duration
-    /// The absences that have begun.
+    /// The current absence of each node whose claims wait for it, without those that start later.
     private(set) var begun: [NodeID: Absence] = [:]
     /// All absences that the leader knows, including those that start in the future.
     private var known: [NodeID: Absence] = [:]

@@ -5,7 +5,8 @@ import Raft
 ///
 /// All of it is discarded when the leader steps down.
 struct Leadership: Sendable {
-    /// How often the leader checks sessions and voters, and at most signs a commit watermark.
+    /// How often the leader checks sessions and voters; also the minimum time between two signed
+    /// commit watermarks.
     private static let upkeepInterval: Duration = .milliseconds(250)
 
     var leases: LeaseService

@@ -21,7 +21,7 @@ struct LeaseService: Sendable {
         let channel: Channel
     }
 
-    /// The decision on a confirmed renewal.
+    /// Whether a lease renewal is granted, decided once a majority has confirmed the leader.
     struct Verdict: Sendable {
         let renewal: Renewal
         let isGranted: Bool
@@ -47,9 +47,7 @@ struct LeaseService: Sendable {
         let own: LockOperation?
     }
 
-    /// The kinds of operation that the leader proposes itself.
-    ///
-    /// At most one of each kind is pending in the log.
+    /// The kinds of operation that the leader proposes itself; at most one of each is pending.
     private enum Maintenance: Hashable, Sendable {
         case expiry(SessionID)
         case drop(ContainerID)
@@ -215,7 +213,8 @@ struct LeaseService: Sendable {
 
     // MARK: Shortening leases
 
-    /// The holders whose lease may exceed the current length, and the limit to send to each.
+    /// The nodes whose lease may exceed the current lease length, each with the request to shorten
+    /// it.
     ///
     /// The list is sorted by session, and returned at most once per request timeout.
     mutating func limitsToRequest(log: ReplicatedLog, at now: Instant) -> [(NodeID, LeaseLimit)] {
@@ -238,8 +237,7 @@ struct LeaseService: Sendable {
         return limits
     }
 
-    /// Brings a session's expiry forward, once its holder and guard have adopted the current
-    /// length.
+    /// Moves a session's expiry earlier, once its holder and guard have adopted the shorter lease.
     ///
     /// The nonce proves that they did so at this leader's request, and that the lease length has
     /// not changed since.
@@ -253,7 +251,7 @@ struct LeaseService: Sendable {
         expiries[session] = min(expiry(of: session, in: log.table), until)
     }
 
-    /// Whether the node's confirmation is enough to shorten this session's expiry.
+    /// Whether the session may expire earlier once `node` has acknowledged a shorter lease.
     ///
     /// Not if the node has claims on another machine: the expiry also covers that machine's lease.
     private func mayShorten(_ session: SessionID, of node: NodeID, in table: LockTable) -> Bool {
@@ -261,7 +259,7 @@ struct LeaseService: Sendable {
             && (table.waiting[node] == nil || configuration.mutation.isOn(.shortensForCopies))
     }
 
-    /// Whether this leader knows that a lease ends within the current length from now.
+    /// Whether this leader knows that the session's lease ends within one lease length from now.
     private func isPromiseShort(_ session: SessionID, in table: LockTable, at now: Instant) -> Bool
     {
         expiries[session].map { $0 <= now + LockConfiguration.leaderLease(table.leaseLength) }
@@ -284,7 +282,7 @@ struct LeaseService: Sendable {
 
     /// The `setLeaseLength` or `settleLeaseLength` operation to propose, if one is needed.
     ///
-    /// The length is logged so that all leaders use the same. Settling logs that all earlier,
+    /// The length is logged so that all leaders agree on it. `settleLeaseLength` records that all
     /// longer leases have expired or been shortened, so that later leaders need not wait for them.
     func leaseLengthChange(log: ReplicatedLog, at now: Instant) -> LockOperation? {
         let length =

@@ -13,7 +13,7 @@ struct LockCountdowns: Sendable {
             var left: Duration
         }
 
-        /// The time until a forced generation grants tasks; `nil` if no recovery is running.
+        /// The time until grants resume after a forced quorum; `nil` if not recovering.
         var recoveryLeft: Duration?
         /// The unreachable holders' leases, sorted by node ID.
         var leases: [Lease] = []
@@ -31,7 +31,7 @@ struct LockCountdowns: Sendable {
     private(set) var leaseEnds: [NodeID: Instant] = [:]
     private var updatedAt: Instant = .zero
     private var announcedAt: Instant?
-    /// Whether the leader's times differ from those that it announced last.
+    /// Whether the leader's countdowns have changed since it last announced them.
     private var hasChanged = false
 
     init(requestTimeout: Duration) { self.requestTimeout = requestTimeout }

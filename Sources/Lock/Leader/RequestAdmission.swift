@@ -1,7 +1,7 @@
 import Model
 import Raft
 
-/// What the leader does with a client's request, judged by the log alone.
+/// What the leader does with a client's request, decided from the replicated log alone.
 enum RequestAdmission: Sendable {
     /// The request is invalid, or older than one that was applied.
     case drop

@@ -29,7 +29,9 @@ struct CollectionBacklog: Sendable {
     /// Clears the backlog, which was for an earlier generation's log.
     mutating func enterNewGeneration() { births = [] }
 
-    /// The next `collect` to propose; if none is left, requests the dots dropped on overflow.
+    /// The next `collect` operation to propose.
+    ///
+    /// Once the backlog is empty, it asks again for any dots that were dropped when it was full.
     mutating func nextOperation(
         recorded: BirthIntervals, emit: (LockEffect) -> Void
     ) -> LockOperation? {

@@ -16,9 +16,7 @@ struct LockWriteQueue: Sendable {
 
     private var lastTicket = LockTicket(0)
     private var pending: [Pending] = []
-    /// When failed writes are retried.
-    ///
-    /// Later writes wait behind them.
+    /// When failed writes are retried; later writes wait until then.
     private(set) var retryDue: Instant?
 
     /// Emits a write, or queues it behind a failed one, and returns its ticket.
@@ -28,7 +26,7 @@ struct LockWriteQueue: Sendable {
         return lastTicket
     }
 
-    /// Writes a row that nothing waits for and that a newer value makes obsolete.
+    /// Writes a row without waiting for it; a newer value may replace one that is still queued.
     mutating func overwrite(row: [UInt8], with value: [UInt8], emit: (LockEffect) -> Void) {
         let write = DurableWrite.put(.session, key: row, value: value)
         if retryDue != nil, let index = pending.lastIndex(where: { $0.row == row }) {

@@ -47,9 +47,7 @@ struct ReplicatedLog: Sendable {
     /// The size of the entries applied since the last compaction or snapshot.
     private var appliedSizeBytes = 0
 
-    /// Restores the replica from disk.
-    ///
-    /// `image` is the Raft part of `restored`.
+    /// Restores the replica from disk; `image` is the Raft part of `restored`.
     init(
         id: NodeID, configuration: LockConfiguration, restored: DurableImage, image: RaftImage,
         isBootstrapNode: Bool, hasLostLog: Bool, seed: UInt64, at now: Instant
@@ -171,8 +169,8 @@ struct ReplicatedLog: Sendable {
         let before = clock(at: now)
         var notices: [LockTable.Notice] = []
         let results = table.apply(payload, index: index) { notices.append($0) }
-        // Followers set their clock to the entry's stamp. The leader keeps its own clock, which
-        // ran on during the commit.
+        // Followers set their lock clock to the entry's timestamp. The leader keeps its own, which
+        // has advanced during the commit.
         let lead = isLeading && before > table.clock ? before - table.clock : 0
         resetClock(at: now - .nanoseconds(Int64(clamping: lead)))
         return .applied(
@@ -181,9 +179,9 @@ struct ReplicatedLog: Sendable {
                 openedSessions: opening.filter { table.sessions[$0] != nil }, notices: notices))
     }
 
-    /// Replaces the table with a snapshot.
+    /// Replaces the lock table with a snapshot.
     ///
-    /// Returns `false`, and stops, if it cannot be used.
+    /// If the snapshot is unusable, this replica stops and the result is `false`.
     mutating func install(_ snapshot: [UInt8], at now: Instant) -> Bool {
         guard let installed = try? LockTable(decoding: snapshot), installed.generation == generation
         else {
@@ -211,19 +209,17 @@ struct ReplicatedLog: Sendable {
 
     // MARK: The lock clock
 
-    /// The reading of the lock clock in nanoseconds.
-    ///
-    /// It runs on from the table's latest stamp.
+    /// The lock clock's time in nanoseconds: the table's latest timestamp plus the time since.
     func clock(at now: Instant) -> UInt64 {
         table.clock.saturatingAdding(UInt64(clamping: (now - clockSample).nanoseconds))
     }
 
-    /// Restarts the lock clock from the table's latest stamp at `time`.
+    /// Sets the lock clock so that, at `time`, it shows the table's latest timestamp.
     mutating func resetClock(at time: Instant) { clockSample = time }
 
     /// Resets the lock clock if this new leader still has earlier leaders' entries to apply.
     ///
-    /// The stamps of those entries may be far behind this node's running clock.
+    /// The timestamps of those entries may be far behind this node's running clock.
     mutating func didBecomeLeader(at now: Instant) {
         if engine.appliedIndex + 1 < engine.lastIndex { resetClock(at: now) }
     }

@@ -5,7 +5,7 @@ import Raft
 struct ForcedGeneration: Sendable {
     /// The size of the range from which a new generation number is drawn.
     static let spread: UInt32 = 1 << 12
-    /// How many generation numbers a node skips if its disk has lost the current one.
+    /// How many generation numbers a forced quorum skips if the disk has lost the current number.
     static let lostLogStep: UInt32 = 1 << 15
 
     let table: LockTable
@@ -28,7 +28,7 @@ struct ForcedGeneration: Sendable {
         return overflow ? nil : number
     }
 
-    /// Builds the generation from the `known` tasks and this node's copy of the `lost` table.
+    /// Builds a forced generation from the `known` tasks and the `lost` generation's lock table.
     init(
         number: UInt32, voter: NodeID, known: LockRecovery, lost: LockTable,
         configuration: LockConfiguration

@@ -11,19 +11,19 @@ struct GenerationGate: Sendable {
         case drop
         /// The sender is in an earlier generation: send it a redirect with the current one.
         case redirect
-        /// Enter the message's generation, then deliver it.
+        /// Switch this node to the message's generation, then deliver the message.
         case follow
-        /// Two generations are live and this node's is older: end its session, and enter the newer.
+        /// Two generations are live and this node is in the older: end its session, and switch.
         case yield
     }
 
     /// The largest accepted jump in generation number.
     ///
-    /// No node can miss enough forced quorums to fall this far behind.
+    /// It is far more than a node could fall behind by missing forced quorums.
     static let stepMax: UInt32 = 1 << 20
     /// The largest jump in generation number that one forced quorum causes, plus a margin.
     private static let usualStepMax: UInt32 = 1 << 13
-    /// How long after a generation change a jump above `usualStepMax` is refused.
+    /// For this long after a generation change, a further jump above `usualStepMax` is refused.
     private static let largeStepInterval: Duration = .seconds(60)
     /// The minimum time between two reports of a competing live generation.
     private static let reportInterval: Duration = .seconds(60)
@@ -38,10 +38,11 @@ struct GenerationGate: Sendable {
 
     init(configuration: LockConfiguration) { self.configuration = configuration }
 
-    /// Decides how to handle a message of `generation`.
+    /// Decides how to handle a lock message that was sent in `generation`.
     ///
-    /// A forced generation is not revealed until it is on disk (`isUnwritten`). During the startup
-    /// rollback check, later generations are deferred so that this node's leader can reply first.
+    /// This node does not reveal a generation that it forced until that is on disk (`isUnwritten`).
+    /// During the startup rollback check, it defers later generations so its leader can reply
+    /// first.
     mutating func admit(
         _ message: LockMessage, of generation: UInt32, from sender: NodeID, view: QuorumView,
         isUnwritten: Bool, isPolling: Bool, at now: Instant, emit: (LockEffect) -> Void
@@ -82,7 +83,8 @@ struct GenerationGate: Sendable {
 
     /// Whether the rate limit allows a jump of `step` generations now.
     ///
-    /// The limit makes an attacker need days to use up the numbers, which would prevent recovery.
+    /// Using up the generation numbers would prevent recovery; the limit makes that attack take
+    /// days.
     private func isCredible(step: UInt32, at now: Instant) -> Bool {
         guard step <= Self.stepMax else { return false }
         guard let followedAt else { return true }

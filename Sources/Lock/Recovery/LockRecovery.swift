@@ -10,7 +10,7 @@ package struct LockRecovery: Sendable {
         package var birth: BirthDot
         /// The attempt's token.
         package var token: FencingToken
-        /// The session that claimed it.
+        /// The session that holds or held the attempt's claim.
         package var session: SessionID
         /// The holder.
         package var node: NodeID
@@ -18,7 +18,7 @@ package struct LockRecovery: Sendable {
         package var isLive: Bool
         /// Whether the task must not run elsewhere until its node is back or forgotten.
         ///
-        /// This holds if its policy is to wait, or never to rerun.
+        /// True if the task's policy is to wait out a partition, or never to rerun.
         package var waits: Bool
         /// The attempt and failure counts.
         package var count: AttemptCount
@@ -27,7 +27,7 @@ package struct LockRecovery: Sendable {
         /// Whether the task may not run again once this attempt is lost.
         package var isLastAttempt: Bool
 
-        /// Makes an attempt.
+        /// Describes a task's newest attempt, for forcing a new quorum.
         package init(
             task: TaskID, birth: BirthDot, token: FencingToken, session: SessionID, node: NodeID,
             isLive: Bool, waits: Bool, count: AttemptCount = .first, end: AttemptEnd = .loss,
@@ -83,13 +83,13 @@ package struct LockRecovery: Sendable {
         return tokens.map(\.generation).filter { $0 <= highest }.max() ?? 0
     }
 
-    /// Makes an empty state.
+    /// Creates a recovery state with no known tasks.
     package init() {}
 }
 
 /// Why a node refuses to force a new quorum.
 package enum RecoveryRefusal: Hashable, Sendable {
-    /// Generation numbers are exhausted, which takes days of forged messages.
+    /// No generation numbers are left, which only days of forged messages could cause.
     case noGenerationLeft
     /// The node lost its log and does not know the voters, but a reachable member may know them.
     case lostLog

@@ -35,7 +35,7 @@ struct QuorumRecovery: Sendable {
         var due: Instant
     }
 
-    /// How many times a silent member is asked.
+    /// How many times the recovery poll asks a member that does not answer.
     static let roundsMax = 4
     /// The time after which a voter with no leader and no Raft traffic counts as lost.
     ///
@@ -91,9 +91,7 @@ struct QuorumRecovery: Sendable {
         return .ask(.wouldRecover(current.number, logEnd: view.logEnd), awaited)
     }
 
-    /// Handles a member's answer.
-    ///
-    /// Returns whether it was a consent; call `advance` then.
+    /// Handles a member's answer to the recovery poll; on consent, returns `true`: call `advance`.
     mutating func receiveAnswer(
         to number: UInt64, _ objection: LockRecoveryObjection?, from sender: NodeID,
         emit: (LockEffect) -> Void
@@ -115,9 +113,7 @@ struct QuorumRecovery: Sendable {
         emit(.recoveryRefused(reason))
     }
 
-    /// Writes a forced generation to disk.
-    ///
-    /// It takes effect only once it is durable.
+    /// Writes a forced generation to disk; it takes effect only once the write is durable.
     mutating func write(
         _ forced: ForcedGeneration, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {
@@ -165,9 +161,7 @@ struct QuorumRecovery: Sendable {
 
     // MARK: Queries
 
-    /// Whether a forced generation is waiting for the disk.
-    ///
-    /// The node sends nothing meanwhile.
+    /// Whether a forced generation is still being written to disk; nothing is sent meanwhile.
     var isWriting: Bool { unwritten != nil }
 
     /// When the poll's next round starts.
@@ -176,10 +170,10 @@ struct QuorumRecovery: Sendable {
     /// How many voters have answered that they know no leader.
     var idleVoterCount: Int { idleVoters.count }
 
-    /// Why this node may not force a quorum, judged without a poll.
+    /// Why this node may not force a quorum, judged without polling other members.
     ///
-    /// Only the surviving voter with the smallest ID may, or if none survives, the member with the
-    /// smallest ID.
+    /// Only the surviving voter with the smallest ID may force one or, if no voter survives, the
+    /// member with the smallest ID.
     func refusal(
         view: QuorumView, isPermanentNonVoter: Bool, isBehind: Bool, at now: Instant
     ) -> RecoveryRefusal? {
@@ -191,7 +185,8 @@ struct QuorumRecovery: Sendable {
         let present = voters.filter { voter in
             let since = idleSince(voter, voterCount: voters.count, at: now)
             let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
-            // Only an up-to-date voter gets Raft messages, so only it can tell that one is silent.
+            // Discount idle voters only if this node is an up-to-date voter: other nodes get no
+            // Raft messages, so they cannot tell that a voter is silent.
             return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
         }
         // Refuse while a majority is reachable, unless this voter has lost committed entries.

@@ -38,7 +38,8 @@ struct RollbackGuard: Sendable {
         case movedDisk
     }
 
-    /// One lease length after startup, in which even non-voters' watermarks and log ends count.
+    /// The first lease length after startup, during which the commit watermarks and last log
+    /// positions reported by non-voters also restrict elections.
     ///
     /// Any member may have become a voter since this node's log was written. One lease is enough
     /// for a leader to repair the log, and limits how long a lying member can block a voter. The
@@ -58,7 +59,8 @@ struct RollbackGuard: Sendable {
     private var grace: GracePeriod?
     /// The highest watermark that a known voter has signed.
     private(set) var watermark: CommitWatermark?
-    /// Watermarks signed by members not known to be voters; they only block lagging candidates.
+    /// Commit watermarks signed by members that are not known voters; they serve only to keep
+    /// candidates with shorter logs from being elected.
     private var unproven: [NodeID: CommitWatermark] = [:]
 
     /// Restores the watermark and starts the poll.
@@ -117,7 +119,7 @@ struct RollbackGuard: Sendable {
         guard let until = grace?.until, until <= now else { return }
         grace = nil
         verifyLog(view: view, emit: emit)
-        // If no other voter is known, the signers may be new voters: keep their watermarks.
+        // Keep unknown signers' watermarks only if no other voter is known: they may be new voters.
         if !view.knowsNoOtherVoter { unproven = [:] }
     }
 
@@ -182,7 +184,7 @@ struct RollbackGuard: Sendable {
         }
     }
 
-    /// Accepts the unproven watermarks whose signers have turned out to be voters.
+    /// Accepts the pending commit watermarks whose signers are now known to be voters.
     mutating func votersChanged(
         view: QuorumView, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {
@@ -201,8 +203,8 @@ struct RollbackGuard: Sendable {
             guard !mutation.isOn(.leadsBehind) else { return .deliver }
             let candidate = RaftLogEnd(term: term, index: index)
             if isBehind(candidate) { return .dropAndSendWatermark }
-            // Drop if a known log is longer than this node's and the candidate's; otherwise Raft's
-            // own check suffices.
+            // Drop the vote request if a peer reported a longer log than both this node's and the
+            // candidate's; otherwise Raft's own check suffices.
             return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
         case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
             // The node may have learned during its campaign that its log lacks entries.
@@ -212,7 +214,7 @@ struct RollbackGuard: Sendable {
         }
     }
 
-    /// The engine's deadline, postponed or dropped while this node may not campaign.
+    /// Raft's next deadline, postponed or dropped while this node may not campaign.
     func deadline(of engine: RaftEngine) -> Instant? {
         guard let due = engine.nextDeadline, engine.role != .leader else {
             return engine.nextDeadline
@@ -225,7 +227,7 @@ struct RollbackGuard: Sendable {
 
     var isPolling: Bool { pollEnd != nil }
 
-    /// The end of the poll or of the grace period, whichever comes first.
+    /// The end of the startup poll or of the `GracePeriod`, whichever comes first.
     var nextDeadline: Instant? {
         var next = pollEnd
         next.bringForward(to: grace?.until)
@@ -242,7 +244,8 @@ struct RollbackGuard: Sendable {
 
     /// Whether a peer has reported a longer log than `end` since startup.
     ///
-    /// A known leader does not change this, since it may fail before sending the entries.
+    /// This holds even once a leader is known, since it may fail before sending the missing
+    /// entries.
     func isOutdone(_ end: RaftLogEnd) -> Bool {
         guard let furthest = grace?.furthestLogEnd, !mutation.isOn(.leadsBehind) else {
             return false
@@ -250,7 +253,7 @@ struct RollbackGuard: Sendable {
         return end < furthest
     }
 
-    /// The signers of commit watermarks that a second member relayed; kept only just after startup.
+    /// The nodes whose signed commit watermarks arrived via another member; kept only at startup.
     var relayedSigners: Set<NodeID> { grace?.relayedSigners ?? [] }
 
     /// The reachable members that seem to have led since this node's log was written, sorted.
@@ -276,7 +279,7 @@ struct RollbackGuard: Sendable {
         other.mark.generation == view.generation && other.mark > watermark?.mark ?? .zero
     }
 
-    /// Whether a watermark counts for elections although its signer is not known to vote.
+    /// Whether a commit watermark restricts elections although its signer is not a known voter.
     private func countsUnproven(_ other: CommitWatermark, view: QuorumView) -> Bool {
         grace != nil && view.members[other.signer] != nil
             && other.mark > unproven[other.signer]?.mark ?? .zero

@@ -151,18 +151,14 @@ extension LockNode {
         confirmDepartures(emit: emit)
     }
 
-    /// Tells leaving nodes that they no longer vote.
-    ///
-    /// They ask again if the message is lost.
+    /// Tells leaving nodes that they no longer vote; they ask again if the message is lost.
     func confirmDepartures(emit: (LockEffect) -> Void) {
         for node in leadership?.voters.departed(engine: log.engine) ?? [] {
             send(.departed, to: node, emit: emit)
         }
     }
 
-    /// Asks another voter to lead.
-    ///
-    /// Returns whether this node leads and has a successor.
+    /// Asks another voter to lead; `false` if this node does not lead or has no successor.
     @discardableResult
     mutating func transferLeadership(
         among candidates: [NodeID]? = nil, at now: Instant, emit: (LockEffect) -> Void

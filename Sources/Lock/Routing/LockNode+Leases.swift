@@ -5,7 +5,7 @@ import Raft
 extension LockNode {
     // MARK: Shortening leases
 
-    /// Asks the reachable holders of long leases to adopt the current length.
+    /// Asks reachable nodes with longer leases to shorten them to the current lease length.
     mutating func shortenLeases(at now: Instant, emit: (LockEffect) -> Void) {
         for (node, limit) in leadership?.leases.limitsToRequest(log: log, at: now) ?? [] {
             if node == id {
@@ -20,7 +20,8 @@ extension LockNode {
 
     /// Shortens this node's lease, if the request comes from the leader.
     mutating func adopt(_ limit: LeaseLimit, at now: Instant, emit: (LockEffect) -> Void) {
-        // If the sender is not the known leader, renew to find the real one, which asks again.
+        // If the sender is not the known leader, renew the lease to find the real leader, which
+        // will repeat the request.
         guard limit.leader == leader else { return client.renewSoon(at: now) }
         if client.adopt(limit, writes: &writes, at: now, emit: emit) { renew(at: now, emit: emit) }
         confirmLimitIfAdopted(at: now, emit: emit)

@@ -3,9 +3,7 @@ import Raft
 
 /// Feeds `ReplicatedLog`, and passes its effects to the other components.
 extension LockNode {
-    /// Passes an event to the engine and performs the effects in order.
-    ///
-    /// Calls may nest.
+    /// Passes an event to the Raft engine and performs the effects in order; calls may nest.
     mutating func raft(_ event: RaftEvent, at now: Instant, emit: (LockEffect) -> Void) {
         guard !isSuspended, log.step(event, at: now) else { return }
         while let effect = log.nextEffect() { perform(effect, at: now, emit: emit) }

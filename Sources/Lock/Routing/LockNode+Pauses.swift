@@ -61,7 +61,7 @@ extension LockNode {
         }
     }
 
-    /// Tells a renewing node with claims that a forced quorum's recovery is over.
+    /// On a lease renewal, tells a claim holder that the recovery after a forced quorum is over.
     mutating func confirmRecovery(to renewal: LeaseService.Renewal, emit: (LockEffect) -> Void) {
         guard generation > 1, !log.table.isRecovering,
             log.table.sessions[renewal.session]?.claims.isEmpty == false

@@ -125,7 +125,7 @@ extension AcquireRequest: WireCodable {
 }
 
 extension AttemptEnd {
-    /// The wire code; zero is reserved for an attempt that never ran.
+    /// The outcome's wire encoding; zero is reserved for an attempt that never ran.
     fileprivate var code: UInt8 {
         switch self {
         case .success: 1

@@ -65,7 +65,6 @@ enum LockResult: Hashable, Sendable {
 /// A node numbers its requests and has one in flight at a time, so remembering the last one per
 /// node is enough to detect a repeat.
 struct LockRequest: Hashable, Sendable {
-    /// The requesting node.
     var client: NodeID
     /// The requester's process instance.
     var boot: BootID
@@ -80,7 +79,8 @@ struct LockEntryPayload: Hashable, Sendable {
     /// The lock clock in nanoseconds; it rises from entry to entry, across leaders.
     var stamp: UInt64
     var request: LockRequest
-    /// An upper bound on the client's remaining lease, in nanoseconds; claims that its new session
-    /// does not keep back off for this long.
+    /// An upper bound on the client's remaining lease, in nanoseconds.
+    ///
+    /// A task whose claim the new session does not keep is not granted again for this long.
     var leaseRemaining: UInt64 = 0
 }

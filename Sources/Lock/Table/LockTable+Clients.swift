@@ -21,14 +21,14 @@ extension LockTable {
         /// Earlier process instances, the latest last: their requests may still be in flight.
         var earlier: [Instance] = []
 
-        /// The most earlier instances kept.
+        /// How many of a client's earlier process instances are remembered.
         static let earlierMax = 4
 
         private static func sizeBytes(of results: [LockResult]) -> Int {
             results.reduce(0) { $0 + $1.sizeBytes }
         }
 
-        /// An upper bound on the size in a snapshot.
+        /// An upper bound on the size of this client's record in a snapshot.
         var sizeBytes: Int {
             earlier.reduce(64 + Client.sizeBytes(of: results)) {
                 $0 + 24 + Client.sizeBytes(of: $1.results)

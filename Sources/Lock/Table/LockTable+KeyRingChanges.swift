@@ -15,7 +15,7 @@ struct KeyRingChanges: Hashable, Sendable {
 
     init() {}
 
-    /// Sorts the changes and drops duplicates.
+    /// Creates the list from key-ring changes in any order, dropping duplicates.
     init(_ list: [KeyRingChange]) {
         for ringChange in list.sorted(by: { $0.mark < $1.mark }) { append(ringChange) }
     }
@@ -36,10 +36,10 @@ struct KeyRingChanges: Hashable, Sendable {
         namedCount + KeyRingChange(mark: .zero, kind: change).namedCount <= KeyRingChanges.namedMax
     }
 
-    /// A hash for comparing lists between nodes.
+    /// A hash of all key-ring changes, by which nodes compare their lists.
     var fingerprint: UInt64 { all.reduce(0) { $0 ^ $1.fingerprint } }
 
-    /// An upper bound on the size in a snapshot.
+    /// An upper bound on the size of the key-ring changes in a snapshot.
     var sizeBytes: Int { 160 * all.count + 16 * namedCount }
 }
 

@@ -78,7 +78,7 @@ extension LockTable {
         }
     }
 
-    /// Removes a task from `waiting`, leaving no empty set, since a decoded table has none.
+    /// Removes a task from `waiting`; drops an emptied set, so the table equals its decoded copy.
     mutating func endWait(of task: TaskID, for node: NodeID) {
         waiting[node]?.remove(task)
         if waiting[node]?.isEmpty == true { waiting[node] = nil }

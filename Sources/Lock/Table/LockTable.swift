@@ -33,7 +33,7 @@ struct LockTable: Hashable, Sendable {
         var machine: MachineID
     }
 
-    /// A live session, or a replaced one that still holds another machine's claims.
+    /// A lock session: live, or replaced from another machine but still holding claims.
     struct Session: Hashable, Sendable {
         var node: NodeID
         var machine: MachineID
@@ -51,7 +51,7 @@ struct LockTable: Hashable, Sendable {
     var generation: UInt32 = 1
     /// Whether grants are suspended after a forced quorum, since unknown claims may still be live.
     var isRecovering = false
-    /// The lock clock in nanoseconds: the latest entry's stamp.
+    /// The lock clock in nanoseconds: the timestamp of the latest log entry.
     var clock: UInt64 = 0
     /// The lease length; while it is zero, no session can open.
     ///
@@ -184,7 +184,7 @@ struct LockTable: Hashable, Sendable {
         store(entry, for: task)
     }
 
-    /// Sets an entry without checks; drops it instead if the task is unclaimed and collected.
+    /// Sets a task's entry without checks, or removes it if the task is unclaimed and collected.
     mutating func store(_ entry: Entry?, for task: TaskID) {
         var entry = entry
         if let birth = entry?.birthUnlessHeld, collected.contains(birth) {

@@ -51,9 +51,7 @@ struct LeaderTracker: Sendable {
         if let node = hint, members[node]?.isInReach == false { hint = nil }
     }
 
-    /// Handles a redirect.
-    ///
-    /// Returns whether it names another node that is worth asking.
+    /// Handles a redirect; returns whether it points to another node that is worth asking.
     mutating func redirected(by sender: NodeID, to leader: NodeID?) -> Bool {
         if hint == sender { hint = nil }
         guard let leader, leader != sender, leader != id else { return false }
@@ -113,7 +111,8 @@ struct LeaderTracker: Sendable {
         reportedVoters.isEmpty || members.everyone.contains(id) ? members.voters : reportedVoters
     }
 
-    /// The leader according to Raft on an active voter; elsewhere, by replies and redirects.
+    /// Raft's leader, if this is an active voter that hears it; otherwise the one learned from
+    /// replies and redirects.
     func leader(of engine: RaftEngine, isSuspended: Bool) -> NodeID? {
         engine.members.isVoter(id) && !isSuspended && hearsLeader(of: engine) ? engine.leader : hint
     }

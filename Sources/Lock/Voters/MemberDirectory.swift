@@ -7,7 +7,7 @@ struct MemberDirectory: Sendable {
     /// All members, sorted by ID.
     let all: [LockMember]
 
-    /// Makes the directory of node `id`.
+    /// Creates the member list as seen by node `id`.
     init(_ members: [LockMember], seenBy id: NodeID) {
         self.id = id
         byID = Dictionary(members.map { ($0.id, $0) }, uniquingKeysWith: { $1 })

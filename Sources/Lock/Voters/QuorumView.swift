@@ -8,7 +8,7 @@ import Raft
 struct QuorumView {
     /// How far an unknown sender's Raft term may exceed this node's.
     ///
-    /// No node can miss that many elections.
+    /// It is far more elections than a node could ever miss.
     static let termStepMax: UInt64 = 1 << 20
 
     let id: NodeID
@@ -73,7 +73,7 @@ struct QuorumView {
     /// Whether a Raft message from `sender` is trusted.
     ///
     /// Normally only voters and learners are. A node without a leader also trusts unknown senders,
-    /// which may be new voters. Their term is bounded, since the maximum term would end all
+    /// which may be new voters, but limits their Raft term: the maximum would prevent all
     /// elections.
     func trusts(_ sender: NodeID, term: UInt64, engine: RaftEngine, isPolling: Bool) -> Bool {
         // This mutation accepts messages from old generations, whose voters are unknown here.
@@ -86,8 +86,8 @@ struct QuorumView {
     private func knowsAllVoters(isPolling: Bool) -> Bool {
         if isLeader { return true }
         guard isVoter else { return hasSession && hasReportedVoters }
-        // A voter without a leader may have to elect an unknown node. But during the startup
-        // poll it first waits for the voters that it knows.
+        // A leaderless voter may have to elect a voter that it does not know yet. During the
+        // startup rollback poll, however, it first waits for the voters that it knows.
         return hearsLeader || isPolling && !knowsNoOtherVoter
     }
 }

@@ -24,7 +24,7 @@ package enum VoterChoice {
         var now: Instant
     }
 
-    /// The cluster size from which there are five voters; five then stay down to five members.
+    /// The cluster size at which the voters grow to five; they stay five while five members remain.
     static let membersForFive = 7
 
     /// The number of voters for a cluster that has grown to this size.
@@ -62,7 +62,7 @@ package enum VoterChoice {
                 ? member.isInReach : member.state == .alive
         }
         fill(&seats, from: candidates, target: target, situation)
-        // If replacements are lacking, keep silent voters, since they may return.
+        // If there are too few replacements, keep unresponsive voters, since they may return.
         let missing = max(target - seats.chosen.count, 0)
         seats.chosen += silent.filter { !seats.chosen.contains($0) }.prefix(missing)
         // Drop one voter from an even count: it adds no fault tolerance, only more stalls.
@@ -107,8 +107,8 @@ package enum VoterChoice {
         let members: [NodeID: LockMember]
         var chosen: [NodeID]
 
-        /// How many chosen voters are in the node's zone; a node without a zone is alone in its
-        /// own.
+        /// How many chosen voters are in the node's zone; a node without a zone shares it with
+        /// nobody.
         func neighbours(of node: NodeID) -> Int {
             guard let zone = members[node]?.zone else { return chosen.contains(node) ? 1 : 0 }
             return chosen.count { members[$0]?.zone == zone }
@@ -145,7 +145,7 @@ package enum VoterChoice {
             }
         }
 
-        /// A sort key: the leader, then voters, then others; ties go to the longest in its state.
+        /// A sort key: the leader, then voters, then others; ties go to the oldest liveness state.
         private func rank(_ node: NodeID, _ situation: Situation) -> (Int, Int64, NodeID) {
             if node == situation.leader { return (0, 0, node) }
             let since = members[node]?.since.nanoseconds ?? .max

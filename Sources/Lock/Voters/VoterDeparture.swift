@@ -6,7 +6,7 @@ struct VoterDeparture: Sendable {
         case none
         /// Transfer leadership, then ask the new leader for removal; without a successor, `resign`.
         case transferLeadership
-        /// As the leader, choose voters without this node.
+        /// This node, the leader, must choose a set of voters that excludes itself.
         case resign
         /// Ask the leader to choose voters without this node.
         case askLeader
@@ -31,15 +31,15 @@ struct VoterDeparture: Sendable {
 
     init(retryInterval: Duration) { self.retryInterval = retryInterval }
 
-    /// Starts the departure, or makes its next step due at once.
+    /// Starts giving up this node's vote or, if already started, makes the next step due at once.
     mutating func begin(at now: Instant) {
         due = now
         if case .staying = state { state = .leaving(transfers: 0) }
     }
 
-    /// Returns the departure's next step.
+    /// Returns the next step in giving up this node's vote.
     ///
-    /// It finishes once this node no longer votes, or if no peer is reachable.
+    /// The departure is complete once this node no longer votes, or if no peer is reachable.
     mutating func advance(
         view: QuorumView, areMembersCommitted: Bool, at now: Instant, emit: (LockEffect) -> Void
     ) -> Action {
@@ -56,7 +56,7 @@ struct VoterDeparture: Sendable {
         return .transferLeadership
     }
 
-    /// Records which node was asked to remove this one.
+    /// Records which node was asked to remove this node from the voters.
     mutating func didAsk(_ node: NodeID) { contact = node }
 
     /// Handles a confirmation that this node is no longer a voter.
@@ -69,9 +69,7 @@ struct VoterDeparture: Sendable {
         finish(emit: emit)
     }
 
-    /// Cancels the departure and ignores late confirmations.
-    ///
-    /// Returns `false` if the node has already given up its vote.
+    /// Cancels leaving and ignores late confirmations; `false` if the vote is already given up.
     mutating func cancel() -> Bool {
         guard !hasLeft else { return false }
         self = VoterDeparture(retryInterval: retryInterval)

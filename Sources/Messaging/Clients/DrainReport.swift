@@ -8,11 +8,12 @@ package struct DrainReport: Hashable, Sendable {
         case tasks = 1
         /// Tasks' outputs are being stored, or the lock has not committed their outcomes.
         case results
-        /// The node has no lease, so it cannot confirm that the lock has all its results.
+        /// The drain waits for a lease, without which the node cannot confirm that its results are
+        /// committed in the lock.
         case quorum
         /// Other nodes are copying the node's files.
         case files
-        /// Other nodes have not confirmed that they have all unfinished tasks.
+        /// The drain waits for other nodes to confirm that they store all unfinished tasks.
         case taskTable
         /// Another voter is taking over as the lock's leader.
         case leadership
@@ -24,7 +25,7 @@ package struct DrainReport: Hashable, Sendable {
     package struct Unsaved: Hashable, Sendable {
         /// The task.
         package let task: TaskID
-        /// Why its checkpoint cannot be stored or copied.
+        /// Why the task's checkpoint cannot be stored or copied.
         package let failure: CheckpointFailure
 
         /// Creates the entry from a task and its checkpoint failure.
@@ -37,7 +38,7 @@ package struct DrainReport: Hashable, Sendable {
     package var drain: NodeDrain?
     /// What the node waits for; `nil` unless it is draining and has something to wait for.
     package var step: Step?
-    /// The time until the deadline, zero after it; `nil` without one.
+    /// The time until the drain's deadline, or zero once past; `nil` if there is no deadline.
     package var timeLeft: Duration?
     /// How many tasks run on the node.
     package var runningCount = 0

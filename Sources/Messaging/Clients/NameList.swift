@@ -3,7 +3,7 @@ package struct NameList: CustomStringConvertible {
     private let names: [String]
     private let shownMax: Int
 
-    /// Takes the names in the order in which they are shown.
+    /// Creates a list from names in display order.
     package init(_ names: [String], shownMax: Int = 8) {
         self.names = names
         self.shownMax = shownMax

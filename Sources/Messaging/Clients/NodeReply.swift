@@ -27,7 +27,7 @@ package enum NodeReply: Sendable {
     case accepted
     /// A log excerpt; `attempt` is `nil` if the task has not run, so retry from the same cursor.
     case log(LogChunk, attempt: FencingToken?)
-    /// What a running task uses at this moment.
+    /// A running task's current resource use.
     case usage(UsageSample)
     /// The known resource usage of each node's tasks; `awaitsAnswers` if replies are pending.
     case nodeUse([NodeID: Resources], awaitsAnswers: Bool)
@@ -49,14 +49,14 @@ package enum NodeReply: Sendable {
 
 /// Identifies an exec or attach session on the client's node.
 package struct ExecSessionHandle: Hashable, Sendable {
-    /// The session's number on this node.
+    /// The exec or attach session's number on this node.
     package var number: UInt64
-    /// The attempt that the session connects to.
+    /// The attempt that the exec or attach session connects to.
     package var container: ContainerID
     /// The node that runs the attempt.
     package var holder: NodeID
 
-    /// Makes a handle.
+    /// Creates the handle of an exec or attach session.
     package init(number: UInt64, container: ContainerID, holder: NodeID) {
         self.number = number
         self.container = container
@@ -77,7 +77,7 @@ package struct StoreUse: Hashable, Sendable {
     /// The size of the largest new data set that fits; `nil` from a release before 0.6.0.
     package var dataRoomBytes: UInt64?
 
-    /// Describes a store.
+    /// Describes how full a blob store is.
     package init(usedBytes: UInt64, unfetchedBytes: UInt64, budgetBytes: UInt64, freeBytes: UInt64)
     {
         (self.usedBytes, self.unfetchedBytes) = (usedBytes, unfetchedBytes)
@@ -87,12 +87,12 @@ package struct StoreUse: Hashable, Sendable {
 
 /// A member from which blobs can be read.
 package struct BlobPeer: Hashable, Sendable {
-    /// The member.
+    /// The node's ID.
     package var node: NodeID
     /// The member's address.
     package var address: PeerAddress
 
-    /// Names a member and its address.
+    /// Pairs a node's ID with its address.
     package init(node: NodeID, address: PeerAddress) {
         self.node = node
         self.address = address

@@ -8,7 +8,7 @@ package struct Refusal: Error, Hashable, Sendable {
         case invalid
         /// There is no such task, node or log.
         case notFound
-        /// The target's current state forbids the request.
+        /// The current state of the task, node or other object forbids the request.
         case conflict
         /// The task has no standard input, or it is closed.
         case noInput

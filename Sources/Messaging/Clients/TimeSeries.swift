@@ -31,7 +31,7 @@ package struct TimeSeries<Value: Equatable & Sendable>: Equatable, Sendable {
 package struct TieredSeries<Value: Equatable & Sendable>: Sendable {
     private var tiers: [TimeSeries<Value>]
 
-    /// Makes an empty series with one tier per interval, in rising order.
+    /// Creates an empty history with one time series per sampling interval, shortest first.
     package init(intervalsSeconds: [Int]) {
         tiers = intervalsSeconds.map { TimeSeries(intervalSeconds: $0) }
     }

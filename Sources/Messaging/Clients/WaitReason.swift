@@ -40,7 +40,7 @@ package struct WaitReason: Hashable, Sendable {
         case schedule
         /// The pause before the next attempt is not over.
         case backoff
-        /// The array is at its limit of parallel members.
+        /// The array already runs as many array members at once as it may.
         case arrayLimit = "array_limit"
         /// With its submitter's running tasks, the task would exceed a limit.
         case userLimit = "user_limit"
@@ -69,7 +69,7 @@ package struct WaitReason: Hashable, Sendable {
         self.timeLeft = timeLeft
     }
 
-    /// Combines several waits, using the last one's kind; `nil` if all are `nil`.
+    /// Combines several wait reasons into one, of the last one's kind; `nil` if all are `nil`.
     package init?(allOf waits: [WaitReason?]) {
         let waits = waits.compactMap { $0 }
         guard let last = waits.last else { return nil }
@@ -80,7 +80,7 @@ package struct WaitReason: Hashable, Sendable {
             timeLeft: times.count == waits.count ? times.max() : nil)
     }
 
-    /// The same wait, with a clause before its reason.
+    /// A copy with `clause` prepended to the text of `reason`.
     package func prefixed(_ clause: String) -> WaitReason {
         WaitReason(kind, clause + reason, remedy: remedy, timeLeft: timeLeft)
     }

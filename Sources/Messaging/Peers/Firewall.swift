@@ -11,8 +11,8 @@ package enum Firewall: String, Sendable {
 
     /// Instructions for opening closed ports, on a host whose firewall may be unknown.
     ///
-    /// `port` is opened to everyone, since the node authenticates its peers. Ranks do not, so their
-    /// ports are opened only to the networks of `rankPeers`.
+    /// `port` is opened to everyone, since the node authenticates its peers. Ranks authenticate
+    /// nobody, so their ports are opened only to the networks of `rankPeers`.
     package static func remedy(
         _ firewall: Firewall?, on host: String, port: UInt16?, rankPeers: [PeerAddress]
     ) -> String {

@@ -2,18 +2,18 @@ package import Gossip
 
 /// A member's state as one node sees it.
 package enum MemberState: String, Hashable, Sendable {
-    /// Answers probes.
+    /// The member answers probes.
     case alive
-    /// Failed a probe; may still refute the suspicion.
+    /// The member failed a probe, but may still refute the suspicion.
     case suspect
-    /// Did not refute a suspicion in time; may still be running.
+    /// The member did not refute a suspicion in time, but may still be running.
     case dead
-    /// Sent a leave message.
+    /// The member sent a leave message.
     case left
-    /// Was evicted, and cannot rejoin.
+    /// The member was evicted, and cannot rejoin.
     case evicted
 
-    /// Converts membership's state.
+    /// Converts from the gossip layer's `MembershipState`.
     package init(_ state: MembershipState) {
         switch state {
         case .alive: self = .alive

@@ -12,7 +12,7 @@ package enum PeerMessage {
     case logAnswer(LogReadID, LogChunk?)
     /// Asks the receiver to store a copy of this tail of a log.
     case logCopy(ContainerID, LogChunk)
-    /// Acknowledges a log's copy up to this cursor.
+    /// Acknowledges that a copy of the container's log is stored up to this cursor.
     case logKept(ContainerID, LogCursor)
     /// Reads the receiver's copy of a log, if any; answered by `logAnswer`.
     case copyQuery(LogReadID, ContainerID, LogStart)
@@ -56,7 +56,7 @@ package enum PeerMessage {
         package var read: LogReadID
         /// The container whose log is read.
         package var container: ContainerID
-        /// Where to begin.
+        /// The position in the log at which to start reading.
         package var start: LogStart
         /// How long to wait for output when there is none yet.
         package var waitAtMost: Duration
@@ -96,10 +96,11 @@ package enum PeerMessage {
         case data = 79
     }
 
-    /// The longest wait that a peer may ask for.
+    /// The longest time for which a peer's log query may wait for new output.
     package static let waitMax: Duration = .seconds(30)
 
-    /// Payloads of an unknown kind, alone and inside table and lock messages, to simulate upgrades.
+    /// Payloads of an unknown message kind, as a newer release might send, to simulate upgrades:
+    /// one bare, one in a table message, and one in a lock message.
     package static func fromFutureVersion(_ fields: [UInt8]) -> [[UInt8]] {
         let content = [250] + fields
         return [content, wrap(.table, content), wrap(.lock, content)]
@@ -112,7 +113,7 @@ package enum PeerMessage {
         return writer.bytes
     }
 
-    /// The whole payload.
+    /// The message in its wire encoding.
     package var encoded: [UInt8] {
         var writer = ByteWriter()
         switch self {

@@ -35,16 +35,16 @@ package struct QueryTable<Answer, Query: Sendable>: Sendable {
 
     /// Who waits for the answer.
     package enum Asker: Sendable {
-        /// A client of this node.
+        /// The query comes from a client of this node.
         case client(Query)
-        /// Another node, which knows the query by this ID.
+        /// The query comes from another node, which uses this ID for it.
         case peer(NodeID, ID)
     }
 
     private let countMax: Int
     private var askers: [ID: Asker] = [:]
 
-    /// Makes an empty table with this bound.
+    /// Creates an empty table for at most `countMax` pending queries.
     package init(countMax: Int) {
         self.countMax = countMax
     }

@@ -4,7 +4,7 @@ package import Model
 ///
 /// Source: Shapiro et al., "A comprehensive study of CRDTs" (2011), §3.2.1.
 package protocol RegisterMap: Sendable {
-    /// Names a register.
+    /// The type that identifies a register in the map.
     associatedtype Key: Hashable, Comparable, Sendable
     /// A register's name and content.
     associatedtype Row: Sendable
@@ -66,7 +66,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
     package private(set) var map: Map
     /// The reachable members that also keep the map.
     package private(set) var peers: [NodeID] = []
-    /// When the fingerprint is next sent.
+    /// When the map's fingerprint is next sent to a peer.
     package private(set) var nextOffer: Instant?
     private var lastSent: [NodeID: Instant] = [:]
     private var lastTicket: UInt64 = 0
@@ -124,8 +124,8 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
             .flatMap { pages(to: $0, wantsYours: false) }
     }
 
-    /// Schedules the next fingerprint offer, if there is anything to compare; call after every
-    /// event.
+    /// Schedules the next sending of the map's fingerprint to a peer, if there is anything to
+    /// compare; call after every event.
     package mutating func planOffer(at now: Instant, using random: inout SeededGenerator) {
         guard nextOffer == nil, map.count > 0, !peers.isEmpty else { return }
         nextOffer = now + random.duration(upTo: RegisterGossip.offerInterval)
@@ -148,7 +148,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
         return pages(to: peer, wantsYours: wantsYours)
     }
 
-    /// The whole map in pages; only the last one requests the peer's map.
+    /// Splits the whole map into messages for a peer; only the last may request the peer's map.
     private func pages(to peer: NodeID, wantsYours: Bool) -> [Output] {
         var (rows, pages) = (map.rows[...], [Output]())
         repeat {

@@ -14,11 +14,11 @@ package struct ChunkSpec: Hashable, Sendable {
     package var array: TaskID
     /// The chunk's number in the array, from 0.
     package var number: Int
-    /// The members' indices; not empty.
+    /// The indices of the chunk's array members; never empty.
     package var indices: MemberIndices
     /// The per-member input texts of the whole array, if any.
     package var entries: FileTree?
-    /// The timeout per array member, if the chunk has several; the task's timeout covers them all.
+    /// The timeout per array member, if the chunk has several; the task's is for the whole chunk.
     package var memberTimeout: Duration?
 
     /// Describes a chunk.
@@ -35,23 +35,23 @@ package struct ChunkSpec: Hashable, Sendable {
 
     /// Whether the chunk has several array members, which `magpie-chunk` runs with framed output.
     ///
-    /// A single member runs directly as the container's program, with a plain log.
+    /// A single array member runs directly as the container's program, with a plain log.
     package var hasSeveralMembers: Bool { indices.count > 1 }
 }
 
 extension TaskSpec {
-    /// The members and limits, if this is an array.
+    /// The array's indices and limits, if this task is an array.
     package var array: ArraySpec? {
         get { if case .array(let array) = arrayRole { array } else { nil } }
         set { arrayRole = newValue.map { .array($0) } }
     }
 
-    /// The members, if this is a chunk of an array.
+    /// The chunk's description, if this task is a chunk of an array.
     package var chunk: ChunkSpec? {
         if case .chunk(let chunk) = arrayRole { chunk } else { nil }
     }
 
-    /// The array that this is a chunk or a result page of; users do not see such records as tasks.
+    /// The array that this chunk or result page belongs to; users see neither of them as a task.
     package var owningArray: TaskID? {
         switch arrayRole {
         case .chunk(let chunk): chunk.array

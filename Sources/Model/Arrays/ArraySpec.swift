@@ -1,23 +1,23 @@
 /// The settings of an array: a task whose command runs once for each index.
 ///
-/// Consecutive members form a chunk, which runs in one container. Chunks are numbered from 0.
+/// Consecutive array members form a chunk, which runs in one container. Chunks are numbered from 0.
 package struct ArraySpec: Hashable, Sendable {
-    /// The members' indices; not empty.
+    /// The indices of the array members; never empty.
     package var indices: MemberIndices
-    /// Each member's input text, in the `ArrayEntries` layout; `nil` if there are none.
+    /// Each array member's input text, in the `ArrayEntries` layout; `nil` if there are none.
     package var entries: FileTree?
-    /// How many members a chunk has; the last chunk may have fewer.
+    /// The number of array members per chunk; the last chunk may have fewer.
     package var chunkSize = 1
     /// How many chunks may run at once.
     package var parallelMax = 4_096
-    /// The array stops when this many members have failed or were lost.
+    /// The array stops when this many array members have failed or were lost.
     package var failuresMax = 1_000
 
     /// The sizes that a chunk may have.
     package static let chunkSizes = 1...1_024
     /// The range of `parallelMax`; bounded, since stopping an array must close each running chunk.
     package static let parallelLimits = 1...16_384
-    /// The range of `failuresMax`, bounded since each failed chunk keeps its record.
+    /// The allowed range of `failuresMax`, bounded since each failed chunk keeps its record.
     package static let failureLimits = 1...10_000
     /// The most chunks of one array; every node keeps a short result for each.
     package static let chunkCountMax = 2_000_000
@@ -38,7 +38,7 @@ package struct ArraySpec: Hashable, Sendable {
             && chunkCount <= Self.chunkCountMax
     }
 
-    /// The indices of the members of some consecutive chunks.
+    /// The indices of the array members in a range of chunks.
     package func indices(ofChunks chunks: ClosedRange<Int>) -> MemberIndices {
         indices.part(chunks.lowerBound * chunkSize..<(chunks.upperBound + 1) * chunkSize)
     }
@@ -55,7 +55,7 @@ package enum ArrayEntries {
     /// The placeholder in a command that is replaced by the array member's input text.
     package static let placeholder = "{}"
 
-    /// The file that holds a member's entry, and the entry's place in it; `nil` for index 0.
+    /// The file and position of the entry of array member `index`; `nil` for index 0.
     package static func location(of index: UInt32) -> (file: String, position: Int)? {
         guard index > 0 else { return nil }
         let (page, position) = Int(index - 1).quotientAndRemainder(dividingBy: pageSize)

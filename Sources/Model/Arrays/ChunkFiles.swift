@@ -1,17 +1,17 @@
 /// One of the trees that together are the outputs of a task or an array.
 package struct OutputPart: Hashable, Sendable {
-    /// The tree.
+    /// The root digest of this part's file tree.
     package var tree: BlobDigest
     /// The output marks: a tree that lists the inputs that were deleted or left unchanged.
     package var marks: BlobDigest?
     /// The lowest array index in the chunk that wrote the tree; `nil` outside an array.
     package var firstIndex: UInt32?
-    /// The trees of the chunks that retried this chunk's failed members.
+    /// The output trees of the chunks that retried this chunk's failed array members.
     ///
-    /// Their files override this tree's, which a failed member may have left half-written.
+    /// Their files override this tree's, which a failed array member may have left half-written.
     package var replacedBy: [BlobDigest]
 
-    /// Describes a part.
+    /// Describes one file tree of a task's or array's outputs.
     package init(
         tree: BlobDigest, marks: BlobDigest? = nil, firstIndex: UInt32? = nil,
         replacedBy: [BlobDigest] = []
@@ -29,7 +29,7 @@ package struct ChunkFiles: Sendable {
     private let indices: MemberIndices
     private let failed: MemberIndices
 
-    /// Describes a chunk; `failed` lists its incomplete members.
+    /// Describes a chunk's output files; `failed` lists the array members that did not complete.
     package init(
         tree: BlobDigest, marks: BlobDigest? = nil, indices: MemberIndices, failed: MemberIndices
     ) {
@@ -38,10 +38,10 @@ package struct ChunkFiles: Sendable {
         self.failed = failed
     }
 
-    /// One part for each chunk; the chunks of an array must come before those of its retry.
+    /// One output part per chunk; in `chunks`, an array's chunks must precede those of its retry.
     package static func parts(of chunks: [ChunkFiles]) -> [OutputPart] {
         var parts: [OutputPart] = []
-        // For each failed member, the positions in `parts` of the chunks in which it failed.
+        // For each failed array member, the positions in `parts` of the chunks in which it failed.
         var failures: [UInt32: [Int]] = [:]
         for chunk in chunks {
             if !failures.isEmpty {

@@ -1,17 +1,17 @@
-/// Parses the log of a chunk with several members, as `magpie-chunk` frames it.
+/// Parses the log of a chunk with several array members, as `magpie-chunk` frames it.
 ///
 /// It reads incrementally and buffers at most one line. It detects gaps: each line has a checksum,
-/// and each piece of output has its offset in the member's output.
+/// and each piece of output has its offset in the array member's output.
 package struct ChunkLog: Sendable {
     /// What the log says about an array member, identified by its position in the chunk.
     package enum Event: Hashable, Sendable {
         /// The array member has started.
         case started(position: Int, at: WallTime)
-        /// The member wrote these bytes; reading can resume at the entry's `endOffset`.
+        /// The array member wrote these bytes; reading can resume at the log entry's `endOffset`.
         case output(position: Int, LogEntry)
-        /// A gap: this many bytes of the member's output are missing from the log here.
+        /// A gap: this many bytes of the array member's output are missing from the log here.
         case missing(position: Int, sizeBytes: UInt64)
-        /// The member has ended; after a gap in the log, this may follow later members' events.
+        /// The array member has ended; after a gap in the log, this may follow later ones' events.
         case ended(position: Int, End)
         /// An error message of the container runtime or of `magpie-chunk`.
         case diagnostic(LogEntry)
@@ -19,13 +19,13 @@ package struct ChunkLog: Sendable {
 
     /// How an array member ended.
     package struct End: Hashable, Sendable {
-        /// Why a member ended; the raw values are in the log.
+        /// Why an array member ended; the raw values are written to the chunk's log.
         package enum Cause: UInt8, Sendable {
-            /// The member exited, or could not be started.
+            /// The array member exited, or could not be started.
             case exited
-            /// The member reached its timeout.
+            /// The array member reached its timeout.
             case timedOut
-            /// The member failed after the OOM killer ended one of its processes.
+            /// The array member failed after the OOM killer ended one of its processes.
             case outOfMemory
             /// The chunk was stopped while this array member ran.
             case stopped
@@ -42,7 +42,7 @@ package struct ChunkLog: Sendable {
         /// The bytes written to stdout and stderr.
         package var outputSizeBytes: UInt64
 
-        /// Whether the member exited with code 0.
+        /// Whether the array member exited with code 0.
         package var isSuccess: Bool { exitCode == 0 && cause == .exited }
     }
 
@@ -50,14 +50,14 @@ package struct ChunkLog: Sendable {
     package private(set) var ends: [End?]
     /// The position of the array member that started last; `nil` once its exit has been read.
     package private(set) var running: Int?
-    /// The paths in `/work` of files that one member wrote and a later one overwrote.
+    /// The paths in `/work` of files that one array member wrote and a later one overwrote.
     package private(set) var overwritten: [[UInt8]] = []
 
     /// The most overwritten paths that `magpie-chunk` reports.
     private static let overwrittenMax = 64
 
     private var lines = ChunkLogLines()
-    /// How many bytes of each member's output were reported, gaps included.
+    /// How many bytes of each array member's output were reported, gaps included.
     private var reportedSizes: [UInt64]
     /// The first array member whose missing output is reported; earlier ones predate this read.
     private var firstExpected: Int?

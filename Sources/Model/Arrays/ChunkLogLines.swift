@@ -1,7 +1,7 @@
 /// Extracts the intact lines of a chunk's log, as written by `Sources/Chunk/frames.c`.
 ///
 /// A line is the `mark` byte, escaped records, eight hex digits of their FNV-1a hash, and a
-/// newline. The records contain neither delimiter, so a member's output cannot imitate a line.
+/// newline. The records contain neither delimiter, so a program's output cannot imitate a line.
 struct ChunkLogLines: Sendable {
     /// The current partial line, without its start byte; `nil` between lines.
     private var open: [UInt8]?
@@ -11,9 +11,10 @@ struct ChunkLogLines: Sendable {
     private static let hashDigitCount = 8
     static var mark: UInt8 { 0x1E }
     static var newline: UInt8 { 0x0A }
-    /// The byte that encodes a newline in a member's output.
+    /// The byte that encodes a newline in an array member's output.
     static var innerNewline: UInt8 { 0x1F }
-    /// Precedes a literal `escape`, `mark` or `innerNewline` byte, which has `escapedBit` set.
+    /// The byte that escapes a literal `escape`, `mark` or `innerNewline` in the output; the
+    /// escaped byte follows with `escapedBit` set.
     static var escape: UInt8 { 0x1D }
     static var escapedBit: UInt8 { 0x40 }
 

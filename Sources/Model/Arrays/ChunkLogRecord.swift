@@ -1,11 +1,11 @@
-/// One statement in a line of a chunk's log: a letter, decimal numbers with commas, and a semicolon.
+/// One record in a line of a chunk's log: a letter, comma-separated numbers, and a semicolon.
 ///
-/// - `sPOSITION,TIME;` is a start.
-/// - `ePOSITION,TIME,DURATION,CODE,CAUSE,OUTPUT_SIZE;` is an end; its time is that of the start.
-/// - `oPOSITION,TIME,STREAM,OFFSET;` is followed by output up to the end of the line.
-/// - `wPOSITION,TIME,BYTE,…;` spells the path of an earlier member's file that was overwritten.
+/// - `sPOSITION,TIME;`: an array member started.
+/// - `ePOSITION,TIME,DURATION,CODE,CAUSE,OUTPUT_SIZE;`: it ended; `TIME` is its start time.
+/// - `oPOSITION,TIME,STREAM,OFFSET;`: its output follows, up to the end of the line.
+/// - `wPOSITION,TIME,BYTE,…;`: it overwrote an earlier array member's file, at the path `BYTE,…`.
 ///
-/// A time counts milliseconds from that of the record before it in the line, or from 1970.
+/// Numbers are decimal. `TIME` is in milliseconds since the line's previous record, or since 1970.
 struct ChunkLogRecord {
     enum Content {
         case start(WallTime)
@@ -20,7 +20,7 @@ struct ChunkLogRecord {
     /// The limit for a record's numbers, so that their sums cannot overflow.
     private static let numberMax: Int64 = 1 << 48
 
-    /// The records of a line, up to the first that is malformed; unknown letters are skipped.
+    /// Parses a line's records up to the first malformed one, skipping unknown record types.
     static func all(in line: [UInt8], endOffset: UInt64) -> [ChunkLogRecord] {
         var records: [ChunkLogRecord] = []
         var rest = line[...]

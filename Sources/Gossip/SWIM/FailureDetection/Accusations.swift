@@ -7,7 +7,8 @@ struct Accusations: Sendable {
 
     /// How many distinct accusers confirm a suspicion without a failed probe by this node.
     ///
-    /// It is the same in small clusters: a node that sees few peers must not trust just one.
+    /// The number is no lower in small clusters: a node that sees few peers must not trust just
+    /// one.
     static let quorum = 3
 
     var count: Int { statements.count }

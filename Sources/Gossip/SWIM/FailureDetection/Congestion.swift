@@ -3,13 +3,14 @@ import Model
 /// Detects congestion, as opposed to packet loss, from replies that arrive after their probe
 /// failed.
 ///
-/// Retries, helpers and witnesses overcome loss but worsen congestion, and the health score cannot
-/// tell the two apart. Late replies from one member mean that it is slow; from two, that this node
-/// or the cluster is congested.
+/// Retries, indirect probes and witnesses overcome loss but worsen congestion, and the health score
+/// cannot tell the two apart. Late replies from one member mean that this member is slow. Late
+/// replies from two mean that this node or the cluster is congested.
 struct Congestion: Sendable {
     /// The latest failed probes that have had no reply, the oldest first.
     private var failed: [Probe] = []
-    /// The last member to reply late, and until when a second one would indicate congestion.
+    /// The last member that replied late, and the time until which a late reply from another member
+    /// indicates congestion.
     private var lastLate: (member: NodeID, until: Instant)?
     /// When the congestion counts as over, unless more replies are late.
     private(set) var end: Instant = .zero
@@ -24,7 +25,7 @@ struct Congestion: Sendable {
         failed.append(probe)
     }
 
-    /// Returns whether a failed probe matches a reply, and forgets that probe.
+    /// Removes the first failed probe that `isMatch` accepts; returns whether there was one.
     mutating func takeFailedProbe(where isMatch: (Probe) -> Bool) -> Bool {
         guard let index = failed.firstIndex(where: isMatch) else { return false }
         failed.remove(at: index)

@@ -77,7 +77,7 @@ struct FailureDetector: Sendable {
 
     // MARK: Starting
 
-    /// Fills the table with the other members on disk.
+    /// Restores the other members from disk into the member table.
     ///
     /// Their liveness is unknown, so each is a suspect until it answers, and all are probed at
     /// once.
@@ -128,7 +128,7 @@ struct FailureDetector: Sendable {
 
     // MARK: Choosing targets
 
-    /// Gives a member that is new, or back, a random place in the current round (SWIM §4.3).
+    /// Inserts a new or returning member at a random position in the probe order (SWIM §4.3).
     mutating func addToRound(
         _ node: NodeID, previous: MembershipState?, table: MemberTable, context: inout NodeContext
     ) {
@@ -170,8 +170,8 @@ struct FailureDetector: Sendable {
     mutating func streamEnded(
         with node: NodeID, table: MemberTable, context: inout NodeContext
     ) -> [Action] {
-        // Skip the probe under packet loss or CPU shortage. Probes open streams, and each that
-        // closes would start another probe.
+        // Skip the probe under packet loss or CPU shortage: probes open streams, and every stream
+        // that closed would trigger another probe.
         guard table.suspects.isEmpty, health.stretch == 1 else { return [] }
         guard node != context.id, table.state(of: node) == .alive, probes.hasRoom,
             !probes.isProbing(node)
@@ -198,7 +198,7 @@ struct FailureDetector: Sendable {
 
     // MARK: Outcomes
 
-    /// Advances a probe that is due: asks for help, repeats the ping, or fails it.
+    /// Advances a due probe: starts indirect probes, repeats the ping, or fails the probe.
     mutating func timeOut(
         _ probe: Probe, table: inout MemberTable, sessions: PeerSessions, identity: Identity,
         context: inout NodeContext, emit: (GossipEffect) -> Void
@@ -291,7 +291,7 @@ struct FailureDetector: Sendable {
         case .ack(let number, _, _, _):
             guard congestion.takeFailedProbe(where: { $0.target == node && $0.number == number })
             else { return }
-            // A late ack ends a suspicion that is not yet gossiped.
+            // A late ack clears a suspicion that has not been gossiped yet.
             if table[node]?.suspicion?.isAccepted == false, table.boot(of: node) == packet.boot {
                 SuspicionRules.probeAnswered(by: node, table: &table, context: context, emit: emit)
             }
@@ -403,16 +403,16 @@ struct FailureDetector: Sendable {
 
     /// The time between two pings of one probe.
     ///
-    /// Repeating a ping is the cheapest answer to loss: two packets, against four through a helper.
-    /// The time grows with the health score, but only up to one probe interval, so that a node soon
-    /// notices when its link is back.
+    /// Repeating a ping is the cheapest remedy for loss: two packets, where an indirect probe takes
+    /// four. The time grows with the health score, but only up to one probe interval, so that a
+    /// node soon notices when its link is back.
     private func repeatInterval(_ context: NodeContext) -> Duration {
         // Add 2 %, so that the last ping does not fall exactly on the probe's end.
         let share = 1.02 / Double(context.configuration.pingsPerProbe)
         return context.configuration.probeInterval * min(share * health.stretch, 1)
     }
 
-    /// Draws helpers from the members most recently heard from.
+    /// Picks helpers for an indirect probe from the members most recently heard from.
     ///
     /// An unreachable helper is useless, and its missing nack would worsen this node's health
     /// score.

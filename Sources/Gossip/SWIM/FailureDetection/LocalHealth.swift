@@ -2,7 +2,7 @@
 ///
 /// The score lengthens timeouts, so that a slow node does not blame its peers for missed acks.
 struct LocalHealth: Hashable, Sendable {
-    /// The score, 0…`scoreMax`.
+    /// The health score, from 0 (healthy) to `scoreMax`.
     private(set) var score = 0
     /// The worst score.
     let scoreMax: Int

@@ -6,9 +6,9 @@ import Model
 struct Probe: Hashable, Sendable {
     /// Why the member is probed.
     enum Reason: Hashable, Sendable {
-        /// It is the member's turn in the round.
+        /// The member is next in the regular round-robin probe order.
         case round
-        /// The member is suspect.
+        /// The member is probed because it is suspect.
         case suspicion
         /// A stream to the member has closed.
         case streamEnd
@@ -49,12 +49,13 @@ struct Probe: Hashable, Sendable {
 struct Probes: Sendable {
     private var active: [UInt64: Probe] = [:]
     private var targets: Set<NodeID> = []
-    /// Suspects that wait for a probe out of turn, each once.
+    /// The suspects queued for an extra probe outside the round-robin order, without duplicates.
     private(set) var waiting: [NodeID] = []
 
-    /// The most out-of-turn probes in flight.
+    /// The most probes in flight outside the regular round-robin order.
     ///
-    /// Round probes and reconnections are not counted, so suspects cannot crowd them out.
+    /// Regular probes and probes of dead members are not counted, so suspects cannot crowd them
+    /// out.
     static let activeMax = 16
     /// The most members waiting for a probe; more than a cluster has.
     static let waitingMax = KeyRing.membersMax
@@ -78,7 +79,7 @@ struct Probes: Sendable {
         if probe.isOutOfTurn { outOfTurnCount += 1 }
     }
 
-    /// Notes that helpers were asked.
+    /// Records which members were asked to probe the target indirectly.
     mutating func askedForHelp(_ number: UInt64, helpers: [NodeID]) {
         active[number]?.hasAskedForHelp = true
         active[number]?.helpers = helpers
@@ -119,7 +120,7 @@ struct Probes: Sendable {
         waiting.append(target)
     }
 
-    /// Ends a member's wait for a probe.
+    /// Removes a member from the queue of those waiting to be probed.
     mutating func cancel(_ target: NodeID) { waiting.removeAll { $0 == target } }
 
     /// Removes and returns the suspect that has waited longest for a probe.

@@ -87,7 +87,7 @@ struct Relays: Sendable {
 
 /// Indirect probes, from the helper's side. Source: SWIM §3.1; the nacks are Lifeguard's, §IV.A.
 ///
-/// The target signs its ack for the origin, and the helper forwards it unchanged. So a helper
+/// The target signs its ack for the requester, and the helper forwards it unchanged. So a helper
 /// cannot make a dead member look alive, or a live one dead.
 extension Relays {
     /// Accepts a member's request to ping `target`; returns whether to send the ping.
@@ -106,10 +106,10 @@ extension Relays {
                 endsAt: context.now + context.configuration.probeInterval * 2))
     }
 
-    /// The nacks that are due, which show each probe's origin that this helper is reachable.
+    /// Returns nacks for timed-out indirect pings, which show each requester that this node is up.
     ///
-    /// If the target is dead here, the accusations against it are sent too. An origin that missed
-    /// them would take up to six times as long to declare it dead.
+    /// If this node considers the target dead, it sends the accusations too. A requester that
+    /// missed them would take up to six times as long to declare the target dead.
     mutating func timeOut(table: MemberTable, at now: Instant) -> [Outgoing] {
         var messages: [Outgoing] = []
         for relay in expire(at: now) {

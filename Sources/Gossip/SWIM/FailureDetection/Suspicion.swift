@@ -10,7 +10,7 @@ struct Suspicion: Hashable, Sendable {
     var started: Instant
     let shortest: Duration
     let longest: Duration
-    /// How many confirmations bring the wait down to `shortest`.
+    /// How many confirmations reduce the suspicion timeout to `shortest`.
     let confirmationsNeeded: Int
     /// Whether a probe by this node has failed since the suspicion began.
     var isProbed = false
@@ -20,7 +20,7 @@ struct Suspicion: Hashable, Sendable {
     var isAccepted = false
     /// Whether the suspect must refute: a quorum accuses it, or some member lists it as dead.
     var needsRefutation = false
-    /// How long this node has stalled, which extends the deadline.
+    /// How long this node itself has stalled; the suspicion's deadline is extended by as much.
     var standstill: Duration = .zero
 
     /// When the timer expires; the first accuser does not count as a confirmation.

@@ -15,8 +15,8 @@ import Model
 enum SuspicionRules {
     /// How an accusation has arrived.
     enum Origin {
-        /// The accusation arrived without a quorum: between accuser and witness, as a reminder of a
-        /// death, or from an older release.
+        /// A single accusation, not a quorum: one exchanged between accuser and witness, one that
+        /// repeats the news of a member's death, or one from an older release.
         case single
         /// The accusation arrived with enough others about the member to confirm the suspicion.
         case quorum
@@ -45,7 +45,7 @@ enum SuspicionRules {
     /// The most accusations against dead members in one probe; leaves room for a piggyback payload.
     static let remindersMax = 8
 
-    /// A suspicion that starts at this moment; `count` includes this node and the suspect.
+    /// Starts a suspicion timer for a cluster of `count`, including this node and the suspect.
     static func suspicion(among count: Int, context: NodeContext) -> Suspicion {
         let configuration = context.configuration
         let shortest =
@@ -58,9 +58,9 @@ enum SuspicionRules {
 
     // MARK: Probes and accusations
 
-    /// Suspects a member that has failed this node's probe; returns who gets this node's accusation.
+    /// Suspects a member that failed this node's probe; returns the recipients of the accusation.
     ///
-    /// `reachable` names the helpers that have answered during the probe; `nil` if there was none to ask.
+    /// `reachable` lists the indirect-probe helpers that answered; `nil` if there were none to ask.
     static func probeFailed(
         _ member: Member, reachable: [NodeID]?, table: inout MemberTable, identity: Identity,
         context: NodeContext, emit: (GossipEffect) -> Void
@@ -75,7 +75,7 @@ enum SuspicionRules {
         }
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         suspicion.isProbed = true
-        // If no helper answered either, the fault is probably local, so don't report it.
+        // If no helper answered the probe, the fault is probably local, so tell no other member.
         let isCredible = reachable?.isEmpty != true
         if isCredible { suspicion.reportCount += 1 }
         member.suspicion = suspicion
@@ -135,7 +135,7 @@ enum SuspicionRules {
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         if origin == .memberList { suspicion.needsRefutation = true }
         if origin == .quorum, member.accusations.isConfirmed {
-            // The quorum's sender started its timer one probe interval ago; backdate to match it.
+            // The sender of these accusations started its timer one probe interval ago; match it.
             suspicion.started = min(suspicion.started, now - context.configuration.probeInterval)
             member.suspicion = suspicion
             return .accepted(accept(member, in: &table, at: now, emit: emit))
@@ -187,7 +187,7 @@ enum SuspicionRules {
         }
     }
 
-    /// Declares the members dead whose suspicion has expired.
+    /// Marks as dead every member whose suspicion has expired.
     static func expire(
         in table: inout MemberTable, patience: Patience, context: NodeContext,
         emit: (GossipEffect) -> Void
@@ -202,7 +202,8 @@ enum SuspicionRules {
         }
     }
 
-    /// Accusations against some recently dead members, for a probe with no rumours to carry.
+    /// Picks accusations against recently dead members, to piggyback on a probe that has no
+    /// rumours.
     ///
     /// They inform a node that missed a death. Member-list fingerprints omit deaths, and that
     /// node's own probes can take two rounds (SWIM §4.3): half an hour with 1,000 nodes. Source:

@@ -9,10 +9,10 @@ enum Witnesses {
     /// How many witnesses are asked at a time: the two that must confirm, and two spares.
     static let count = 4
 
-    /// The witnesses for an accuser's request; each `attempt` after 0 takes the next-ranked
-    /// members.
+    /// Chooses the witnesses to probe `suspect`; each further `attempt` uses the next in hash
+    /// order.
     ///
-    /// From attempt 1 on, the members that are known to be `reachable` come first.
+    /// From attempt 1 on, the members that are known to be `reachable` are chosen first.
     static func choose(
         for suspect: NodeID, attempt: Int, reachable: [NodeID], table: MemberTable
     ) -> [NodeID] {
