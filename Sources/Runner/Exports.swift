@@ -1,3 +1,3 @@
-// Re-exported because most files here, and this target's public signatures, use them.
+// Re-exported because most of this target's files and its public signatures use these modules.
 @_exported public import OperatingSystem
 @_exported public import Stores

@@ -74,7 +74,7 @@ package struct RunnerConfiguration: Sendable {
     package static let logSizeBytesUsual: UInt64 = 40 << 20
     /// The size limit of a chunk's shared log, unless the per-task limit is larger.
     static let chunkLogSizeBytesMax: UInt64 = 1 << 30
-    /// The smallest bound that an operator can set for a log, in bytes.
+    /// The smallest log size limit that an operator can set, in bytes.
     package static let logSizeBytesMin: UInt64 = 256 << 10
     /// The extra bytes that a log keeps for an expected follower that may never connect.
     static let logAwaitedSizeBytesMax: UInt64 = 24 << 20

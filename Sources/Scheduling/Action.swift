@@ -29,7 +29,7 @@ package enum Action: TargetAction {
 
     // Actions for other scheduling components.
     case scheduler(Scheduler.Event)
-    /// Delay claims of an array's new chunks if this node lacks the data; `waited` is deducted.
+    /// Delay claims of an array's new chunks if this node lacks the data, less the time `waited`.
     indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler

@@ -150,9 +150,9 @@ package struct Dispatcher: Sendable {
             record, isSkipped: verdict.isSkip, membership, at: context.now, using: &random)
     }
 
-    /// Delays new candidates with this spec, counting from `start`, if this node lacks their data.
+    /// Delays claims of `tasks`, counting from `start`, if this node lacks the data of `spec`.
     ///
-    /// `owner` is the task itself, or the array of new chunks.
+    /// `owner` is the task itself, or the array if `tasks` are chunks.
     package mutating func yieldToData(
         of spec: TaskSpec, _ tasks: [TaskID], for owner: TaskID, since start: Instant,
         _ table: TaskTable,

@@ -15,7 +15,7 @@ package struct UserNode: Sendable {
         self.host = host
     }
 
-    /// The folder of the data directories that are named after their hosts.
+    /// The folder that holds one data directory per host, named after the host.
     package var hostDirectories: String { "\(usualDirectory)-hosts" }
 
     /// The data directory that is named after this host.

@@ -32,7 +32,7 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// Whether the channel is a socket, and so has socket options.
     private let isSocket: Bool
 
-    /// Makes an end without a partner; `isSocket` is false for a stream inside a connection.
+    /// Makes one unjoined side of a splice; `isSocket` is false for a stream inside a connection.
     package init(isSocket: Bool = true) { self.isSocket = isSocket }
 
     /// Begins to pass bytes both ways, after sending `greeting` on this connection.
@@ -66,32 +66,32 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// Closes the partner connection too.
     package func handlerRemoved(context: ChannelHandlerContext) { end() }
 
-    /// Passes bytes on, or keeps them until `join`.
+    /// Forwards bytes to the partner connection, or buffers them until `join` is called.
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard self.context != nil else { return }
         let bytes = unwrapInboundIn(data)
         if let partner { partner.send(bytes) } else { early.append(bytes) }
     }
 
-    /// Flushes the partner.
+    /// Flushes the partner connection.
     package func channelReadComplete(context: ChannelHandlerContext) { partner?.context?.flush() }
 
     /// Reads only while the partner connection is writable.
     package func read(context: ChannelHandlerContext) {
-        // Keep reading and discarding once the partner is gone: TLS shutdown needs to read.
+        // Once the partner connection is gone, read and discard: TLS shutdown needs reads.
         let hasRoom = partner.map { $0.context?.channel.isWritable ?? true } ?? early.isEmpty
         isReadingPaused = !hasRoom && self.context != nil
         if !isReadingPaused { context.read() }
     }
 
-    /// Drops what later handlers write.
+    /// Discards the writes of later handlers in the channel's pipeline.
     package func write(
         context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?
     ) {
         promise?.succeed()
     }
 
-    /// Lets the partner read again.
+    /// Resumes reading on the partner connection when this one becomes writable.
     package func channelWritabilityChanged(context: ChannelHandlerContext) {
         if context.channel.isWritable { partner?.resumeReading() }
         context.fireChannelWritabilityChanged()

@@ -1,13 +1,13 @@
 package import Model
 
-/// Orders the members for claiming a task: a ring sorted by ID, rotated for each task.
+/// Orders the nodes for claiming a task: a ring sorted by ID, rotated for each task.
 ///
-/// Nodes with the same member list agree on the order without messages, and each member comes first
-/// equally often.
+/// Nodes with the same membership list agree on the order without messages, and each node comes
+/// first equally often.
 package struct CandidateRing: Hashable, Sendable {
-    /// How many members there are, this node included; 1 or more.
+    /// How many nodes the ring has, this node included; 1 or more.
     package private(set) var count = 1
-    /// How many members have a smaller ID than this node.
+    /// How many nodes of the ring have a smaller ID than this node.
     private(set) var index = 0
 
     /// A ring with only this node.
@@ -21,7 +21,7 @@ package struct CandidateRing: Hashable, Sendable {
         }
     }
 
-    /// How many members come before this node for a task, 0 ..< `count`.
+    /// How many nodes precede this one in the order for claiming a task, 0 ..< `count`.
     package func place(for task: TaskID) -> Int {
         let place = index + CandidateRing.turn(for: task, count)
         return place < count ? place : place - count

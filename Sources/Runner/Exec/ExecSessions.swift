@@ -10,7 +10,7 @@ final class ExecSessions: @unchecked Sendable {
     private struct OpenSession {
         var container: ContainerID
         var pump: SessionPump
-        /// Whether this is an attach session, whose target, the task's input, outlives it.
+        /// Whether this is an attach session, which feeds the task's input; the input outlives it.
         var isInput = false
     }
 
@@ -139,9 +139,10 @@ final class ExecSessions: @unchecked Sendable {
         return lock.withLock { inputs[paths.id] }?.isAbandoned ?? true
     }
 
-    /// Closes a container's input, before the container is removed.
+    /// Closes a container's standard input, before the container is removed.
     ///
-    /// Exec programs die with it. Their sessions stay until the client has the output or times out.
+    /// Exec programs die with the container. Their sessions stay until the client has the output or
+    /// times out.
     func end(of id: ContainerID) {
         let input = lock.withLock {
             sessions = sessions.filter { !($0.value.isInput && $0.value.container == id) }

@@ -3,9 +3,9 @@ import Model
 /// Keeps a container alive for background processes that outlive its program
 /// (`Docs/Internals/Decisions/0090`).
 extension ContainerPlan {
-    /// Whether the program needs `magpie-chunk` as a parent.
+    /// Whether the program needs `magpie-chunk` as its parent process.
     ///
-    /// A chunk's members already have one. On a terminal the program must be the session leader,
+    /// Array members already run under it. On a terminal the program must be the session leader,
     /// and its exit sends SIGHUP to the other processes.
     var needsParent: Bool {
         spec.options.terminal == nil && spec.chunk?.hasSeveralMembers != true
@@ -20,7 +20,8 @@ extension ContainerPlan {
         var plan = self
         let grace = max(spec.grace.nanoseconds / 1_000_000, 0)
         plan.spec.command = [Self.chunkProgramTarget, "--parent", "\(grace)"] + spec.command
-        // Add a PID for the parent only to user-set limits: a raised default would look user-set.
+        // Raise the process limit for `magpie-chunk` only if the user set limits: a raised default
+        // would be mistaken for the user's choice.
         if spec.asksForLimits { plan.allowOwnProcess() }
         if !ownFiles.contains(where: { $0.target == Self.chunkProgramTarget }) {
             plan.mountOwn(program, at: Self.chunkProgramTarget)

@@ -58,7 +58,7 @@ struct ContainerLogs {
     private func readOnce(_ id: ContainerID, from start: LogStart) -> LogChunk? {
         let directory = ContainerPaths(id, configuration).log
         let chunk = LogReader(directory: directory).read(from: start, isOver: isOver(id))
-        // Check only after the read, since the log may be removed during it or not exist yet.
+        // Check that the log exists after reading: it may be removed meanwhile, or not exist yet.
         if Files.isDirectory(directory) || lifecycle(id).expectsLog { return chunk }
         guard ended.wasEmpty(id) else { return nil }
         return LogChunk(entries: [], begin: .beginning, next: .beginning, isEnd: true)

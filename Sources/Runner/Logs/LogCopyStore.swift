@@ -2,11 +2,11 @@ import Dispatch
 import Glibc
 package import Model
 
-/// Keeps the ends of other nodes' logs, so that they can be read when those nodes are gone.
+/// Keeps the tails of other nodes' logs, so that they can be read when those nodes are gone.
 ///
 /// Each log has one file of excerpts, each prefixed with a 4-byte length. A copy holds about
 /// `copySizeBytesMax`, and all together `sizeBytesMax`; the least recently written are evicted
-/// first. A task has copies for as many attempts as keep logs on its own node. Files are not
+/// first. Each task keeps as many attempts' copies as a node keeps of its own logs. Files are not
 /// fsynced: copies are best-effort.
 package final class LogCopyStore: @unchecked Sendable {
     private let directory: String
@@ -34,7 +34,7 @@ package final class LogCopyStore: @unchecked Sendable {
     static let roomBytesMin = 4 << 10
     /// The default limit on the total size of a node's copies, in bytes.
     package static let sizeBytesUsual = 256 << 20
-    /// The most copies kept, since they can stay for days and a starting daemon scans them all.
+    /// The most log copies kept, since they can stay for days and a starting daemon scans them all.
     static let countMax = 8_192
 
     /// Opens the store, and finds the copies that an earlier daemon left.

@@ -1,9 +1,9 @@
 import Model
 
-/// Decides when removed containers' raw logs are deleted, long before their tasks are.
+/// Decides when to delete removed containers' log files, long before their tasks are collected.
 ///
-/// A log is redundant if it is empty or stored as a tree. Only the oldest logs are ever examined,
-/// and the bounds also limit the work of a starting daemon.
+/// A log is redundant if it is empty or stored as a tree. Only the oldest logs are ever examined.
+/// The count and size limits also bound the work of a starting daemon.
 struct LogExpiry {
     /// A raw log whose container was removed.
     struct Log: Hashable {
@@ -13,13 +13,13 @@ struct LogExpiry {
         var isRedundant: Bool
     }
 
-    /// How long an ended raw log is kept if it is empty or stored; others stay at least as long.
+    /// How long an ended log's files are kept if it is empty or stored as a tree; else the minimum.
     static let age: Duration = .seconds(3_600)
-    /// The most raw logs kept that are empty or stored as trees; the oldest are deleted first.
+    /// The most logs kept as files though empty or stored as trees; the oldest are deleted first.
     static let redundantCountMax = 2_048
-    /// The number of logs not stored as trees above which those older than `age` are deleted.
+    /// If more logs than this are not stored as trees, those older than `age` are deleted.
     static let unstoredCountMax = 4_096
-    /// The total size of logs not stored as trees above which those older than `age` are deleted.
+    /// If logs not stored as trees exceed this total size, those older than `age` are deleted.
     static let unstoredSizeBytesMax: UInt64 = 1 << 30
 
     /// The logs that are empty or stored as trees, oldest first; `unstored` has the same order.

@@ -5,7 +5,7 @@ import Glibc
 /// The segment ends at the gap, and the next segment number is skipped. This needs no disk block,
 /// survives storing and copying, and readers of every version report it.
 enum LogGap {
-    /// The segment count at which new gaps are no longer marked; earlier ones are still reported.
+    /// Once a log has this many segments, new gaps are not marked; old gaps are still reported.
     private static let segmentsMax = 1 << 14
     /// On a full disk, the kernel truncates a write at a multiple of this, in bytes.
     private static let pageSizeBytes = 4_096
@@ -20,7 +20,7 @@ enum LogGap {
             || reader.files.size(of: "log.\(last)") == 1 && reader.files.size(of: "log") ?? 0 == 0
     }
 
-    /// Marks a gap: rotates the current segment, and skips a number; returns whether it did.
+    /// Marks lost output by rotating the log and skipping a segment number; returns `true` if done.
     static func mark(in directory: String, after segment: UInt32) -> Bool {
         // Add a one-byte sparse segment, so that a log with only a gap does not count as empty.
         let spare = "\(directory)/gap"

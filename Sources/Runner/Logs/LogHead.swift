@@ -24,7 +24,7 @@ struct LogHead {
         let time: String
         /// Whether the kept records end in mid-line, so that the line must be ended first.
         var isLineOpen = false
-        /// The missing bytes that no hole accounts for: removed, or overwritten by the note.
+        /// The missing log bytes outside file holes: deleted, or overwritten by this note.
         var removedBytes: UInt64 = 0
     }
 
@@ -41,7 +41,9 @@ struct LogHead {
 
     /// How much of the log's head is kept.
     let sizeBytes: UInt64
-    /// Whether array members share the log; each reports its own losses, so the gap note is blank.
+    /// Whether array members share the log, which leaves the note about missing output blank.
+    ///
+    /// Each array member reports its own missing output.
     private let isShared: Bool
 
     init(segmentSizeBytes: UInt64, isShared: Bool) {

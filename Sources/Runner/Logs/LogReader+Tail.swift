@@ -2,7 +2,7 @@ import Model
 
 /// Finds the cursor a given number of lines or bytes before a log's end.
 extension LogReader {
-    /// The cursor at which the last `count` lines begin, of one stream or of both.
+    /// The cursor at which the last `count` lines of `stream` begin; `nil` means stdout and stderr.
     ///
     /// Segments are read from their ends, so that the cost depends on what is shown.
     func place(ofLastLines count: UInt32, of stream: LogStream?) -> LogCursor {
@@ -53,7 +53,7 @@ extension LogReader {
 private struct LineCounter {
     /// How many lines are still to be counted.
     var left: UInt32
-    /// The stream whose lines count; `nil` for both.
+    /// The stream whose lines count; `nil` for both stdout and stderr.
     let stream: LogStream?
     private var isFirst = true
 

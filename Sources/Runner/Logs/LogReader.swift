@@ -146,7 +146,7 @@ struct LogReader {
             entry.endOffset = start + UInt64(begin)
             part.entries.append(entry)
         }
-        // No record fills a whole chunk: skip such garbage, so the reader makes progress.
+        // A full read without a record's end is garbage; skip it to make progress.
         part.isCut = bytes.count == limit
         if part.isCut, begin == 0 { begin = bytes.count }
         part.end = start + UInt64(begin)

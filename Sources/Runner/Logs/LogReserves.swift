@@ -15,7 +15,7 @@ final class LogReserves: Sendable {
         var reservedEnd: UInt64 = 0
         /// The file's modification time at the last check, in nanoseconds.
         var changed: Int64?
-        /// Whether a write was at risk of failing at the last check.
+        /// Whether, at the last check, a write to the log could have failed for lack of disk space.
         var isExposed = false
         /// Whether output was lost and the log has no gap marker for it yet.
         var hasUnmarkedGap = false

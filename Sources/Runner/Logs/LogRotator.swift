@@ -179,7 +179,7 @@ final class LogRotator: Sendable {
 
     /// How many bytes to keep at a log's end.
     ///
-    /// Output that a follower has not read is kept, up to its own limit, if the disk has room.
+    /// Output that a follower has not read is kept, up to a separate limit, if the disk has room.
     private func roomWithUnread(of id: ContainerID, in files: [SegmentFile], usual: UInt64)
         -> UInt64
     {

@@ -60,7 +60,7 @@ private final class LogTree: LogFiles {
         sizes[name].map { Segment(tree: self, name: name, sizeBytes: $0) }
     }
 
-    /// Reads the cacheable part of a segment that begins at `offset`.
+    /// Reads the cache-sized part that begins at `offset` in a log segment.
     private func window(of name: String, at offset: UInt64) -> [UInt8]? {
         let key = LogWindows.Key(tree: manifest.tree.digest, name: name, offset: offset)
         if let bytes = windows.bytes(for: key) { return bytes }

@@ -19,7 +19,7 @@ package struct RankFolder: Sendable {
 
     /// The container in which the folder is mounted.
     package let container: ContainerID
-    /// The folder's host path; private, since the socket in it is open to every user.
+    /// The folder's host path; the folder is private, since its socket accepts any user.
     private let directory: String
 
     private static let target = "/dev/.magpie"

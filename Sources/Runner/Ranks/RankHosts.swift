@@ -21,7 +21,7 @@ package struct RankHosts: Sendable {
 
     var addresses: [String] { roster.entries.map(\.address.host) }
 
-    /// The rank with this host name or number, or the only one with this address.
+    /// The rank whose host name or number is `host`, or the only rank with that address.
     package func rank(named host: String) -> Int? {
         if let number = Int(host) { return names.indices.contains(number) ? number : nil }
         if let rank = names.firstIndex(where: { $0.lowercased() == host.lowercased() }) {

@@ -5,7 +5,7 @@ import Model
 ///
 /// A rootless node without a `DelegatedGroup` creates no cgroups, and so enforces no limits.
 struct Cgroups: Sendable {
-    /// Whether groups can be made for containers.
+    /// Whether this node can create cgroups for containers.
     let isUsable: Bool
     /// Whether the machine uses only cgroup v2.
     let isUnified: Bool

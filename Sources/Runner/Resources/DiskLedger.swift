@@ -7,7 +7,7 @@ import Model
 struct DiskLedger {
     /// The free bytes or inodes below which the task that wrote most is stopped.
     let floor: UInt64
-    /// The lowest `threshold`, for a disk that was already nearly full.
+    /// The minimum of the free-space `threshold`, used on a disk that was already nearly full.
     let floorMin: UInt64
     /// The least disk usage, in bytes or inodes, for which a task may be stopped.
     let significant: UInt64
@@ -31,7 +31,7 @@ struct DiskLedger {
         self.significant = significant
     }
 
-    /// Makes a measurement the new baseline.
+    /// Records measured free space and containers' usage as the baseline for later growth.
     mutating func rebase(free: UInt64, uses: [ContainerID: UInt64]) {
         baselineFree = free
         baselineUses = uses
@@ -52,8 +52,9 @@ struct DiskLedger {
             || free >= comfortable && free <= baselineFree / 4 * 3
     }
 
-    /// Whether a measurement becomes the new baseline: it was due, and free space did not run low
-    /// while it ran.
+    /// Whether a measurement may become the baseline, given the free space before and after it.
+    ///
+    /// It must have been due, and free space must not have run low during it.
     func isSettled(before: UInt64, after: UInt64) -> Bool {
         isDue(free: before) && (before < comfortable || after >= comfortable)
     }
@@ -71,6 +72,6 @@ struct DiskLedger {
         return largest.1
     }
 
-    /// The free amount below which a baseline is too close to `floor` to be useful.
+    /// The free space below which a measurement is too close to `floor` to serve as a baseline.
     private var comfortable: UInt64 { floor + floor / 4 }
 }

@@ -15,7 +15,7 @@ struct DiskQuota: Sendable {
     private static let firstProject: UInt32 = 0x4D00_0000
     /// How many project IDs Magpie uses.
     private static let projectCount: UInt32 = 1 << 24
-    /// How many project IDs are tried for one layer.
+    /// How many quota project IDs are tried to find a free one for a container's writable layer.
     private static let triesMax: UInt32 = 256
 
     init(directory: String, isRoot: Bool = true) {
@@ -24,9 +24,9 @@ struct DiskQuota: Sendable {
         isEnforced = isRoot && magpie_project_limits(directory) == 1
     }
 
-    /// Limits what is written below an empty directory, and reads the limit back.
+    /// Sets a disk quota on an empty directory, and reads it back to verify it.
     ///
-    /// - Returns: The project, for `lift`.
+    /// - Returns: The quota's project ID, for `lift`.
     func limit(_ layer: String, to bytes: UInt64, id: ContainerID) throws(RunnerError) -> UInt32 {
         guard isEnforced else {
             throw RunnerError(
@@ -63,7 +63,7 @@ struct DiskQuota: Sendable {
         }
     }
 
-    /// A project's limit in bytes; 0 when it has no limit and no usage.
+    /// The disk quota of a quota project ID, in bytes; 0 when it has no limit and no usage.
     func limit(of project: UInt32) -> Int64 { magpie_project_limit(directory, project) }
 
     /// Frees a project ID.

@@ -12,7 +12,7 @@ final class DiskSurvey {
         var inodes: UInt64 = 0
     }
 
-    /// The locations whose contents a user may want to keep.
+    /// The parts of a container's disk usage that a user may want to keep: its log and `/work`.
     enum Place { case log, work }
 
     /// The most files that one call of `advance` examines.
@@ -20,7 +20,7 @@ final class DiskSurvey {
 
     /// The usage counted so far.
     private(set) var total = Use()
-    /// How much of `total` is in the log, and how much in `/work`.
+    /// The container's disk usage in its log and in `/work`, both included in `total`.
     private(set) var parts: [Place: Use] = [:]
     private(set) var isDone = false
 
@@ -89,7 +89,7 @@ final class DiskSurvey {
         parts[place, default: Use()].inodes += 1
     }
 
-    /// Counts the deleted files that a process has open or mapped; returns the steps used.
+    /// Counts the deleted files that a process has open or mapped; returns the cost of the scan.
     private func addDeleted(of process: pid_t) -> Int {
         guard let layer = Files.target(paths.layer) else { return 1 }
         let links = ["fd", "map_files"].flatMap { kind in

@@ -14,7 +14,7 @@ final class DiskWatch: Sendable {
     /// The container to kill.
     struct Victim {
         var id: ContainerID
-        /// Which of the log and `/work` hold at least a third of what the container wrote.
+        /// The locations (log, `/work`) that hold at least a third of what the container wrote.
         var largePlaces: Set<DiskSurvey.Place>
     }
 

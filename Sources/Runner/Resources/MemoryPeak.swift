@@ -15,7 +15,7 @@ struct MemoryReading {
             (isUnified ? v2 : v1).reduce(0) { $0 &+ (Cgroups.number($1, in: stat) ?? 0) }
         }
         (chargedBytes, chargedPeakBytes) = (charged, peak)
-        // Unlike "cache" and "file", these counters exclude shared memory.
+        // Unlike "cache" and "file" in `memory.stat`, the counters below exclude shared memory.
         cacheBytes =
             sum(
                 v1: ["total_active_file", "total_inactive_file"],

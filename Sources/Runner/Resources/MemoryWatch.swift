@@ -22,7 +22,7 @@ final class MemoryWatch: Sendable {
         var namedUseAtStart: UInt64
         /// The bytes used by the other tasks without `--memory` when this task was first seen.
         var othersAtStart: UInt64
-        /// When an array member was killed, and its chunk's PIDs then; `nil` once it has exited.
+        /// When an array member was killed, and its chunk's PIDs then; `nil` once the member exits.
         var memberEnded: (time: ContinuousClock.Instant, processes: Set<pid_t>)?
     }
 
@@ -121,8 +121,8 @@ final class MemoryWatch: Sendable {
 
     /// Whether a task ran out of memory only because its node was overcommitted.
     ///
-    /// The other tasks must use at least half of `used` bytes, or have grown by an eighth of it.
-    /// Otherwise a runaway task would be retried whenever a small task beside it ends.
+    /// The other tasks must use at least `used / 2` bytes, or have grown by `used / 8`. Otherwise a
+    /// runaway task would be retried whenever a small task on the same node ends.
     static func isCrowdedOut(using used: UInt64, others: UInt64, atStart: UInt64, capacity: UInt64)
         -> Bool
     {
@@ -131,8 +131,8 @@ final class MemoryWatch: Sendable {
 
     /// Why the largest task without `--memory` is killed: `.outOfMemory` or `.displaced`.
     ///
-    /// It is displaced if it would fit without the `--memory` tasks, and those either use more than
-    /// it does or have grown by an eighth of its use. Sizes are in bytes.
+    /// It is displaced if it would fit but for the tasks with `--memory`, and their use (`named`)
+    /// exceeds its own (`used`) or has grown by `used / 8`. Sizes are in bytes.
     static func cause(
         forUsing used: UInt64, ofShared shared: UInt64, named: UInt64, namedAtStart: UInt64,
         capacity: UInt64

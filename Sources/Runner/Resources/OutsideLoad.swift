@@ -17,7 +17,7 @@ package struct OutsideLoad: Sendable {
     /// Starts without a previous measurement.
     package init() {}
 
-    /// The outside load, from 0 to 1, that lasted through the last two measurements; may block.
+    /// The CPU load of non-Magpie programs, 0…1, sustained over two measurements; may block.
     package mutating func measure() -> Double {
         let processors = MachineShare.processors
         let rows = (Files.text("/proc/stat") ?? "").split(separator: "\n").filter {
@@ -45,7 +45,7 @@ package struct OutsideLoad: Sendable {
         return lasting < Self.coresMin ? 0 : lasting / Double(rows.count)
     }
 
-    /// Outside processes' CPU ticks; source: proc_pid_stat(5), fields 4, 14 to 17, and 39.
+    /// The CPU ticks of non-Magpie processes; source: proc_pid_stat(5), fields 4, 14 to 17, and 39.
     private static func outsiders(on processors: Set<Int>) -> [pid_t: UInt64] {
         var (parents, used, ours) = ([pid_t: pid_t](), [pid_t: UInt64](), Set([getpid()]))
         for id in Files.names(in: "/proc").compactMap({ pid_t($0) }) {

@@ -2,9 +2,9 @@ import Glibc
 import Model
 import Synchronization
 
-/// Kills the task that uses most when memory, disk or process IDs run out, and remembers why.
+/// Kills the heaviest task when memory, disk or process IDs run out, and records why.
 ///
-/// A task can use any of them up in milliseconds, so this cannot wait for the core. The core gets
+/// A task can exhaust any of these in milliseconds, too fast to wait for the core. The core gets
 /// the cause when the container ends, and decides what becomes of the task.
 final class ResourceWatch: Sendable {
     /// Why a container was killed.

@@ -2,12 +2,12 @@ import Foundation
 import Glibc
 import Model
 
-/// Keeps all tasks of a node within its `--cpus` and `--memory`.
+/// Keeps all tasks of a node within the node's `--cpus` and `--memory`.
 ///
 /// The node's cgroup carries the CPU quota. Below it, each task with `--memory` has its own cgroup.
-/// All other tasks share one, which may use the remaining memory. Its kernel limit is a little
-/// higher, so that `MemoryWatch` acts before the OOM killer. The runtime makes these cgroups; the
-/// pool sets their limits before a program starts.
+/// All other tasks share one cgroup, which may use the remaining memory. That cgroup's kernel limit
+/// is a little higher, so that `MemoryWatch` acts before the OOM killer. The runtime makes these
+/// cgroups; the pool sets their limits before a program starts.
 final class TaskPool: @unchecked Sendable {
     /// Why a limit on the shared cgroup could not be set.
     enum Failure: Error {
@@ -25,7 +25,7 @@ final class TaskPool: @unchecked Sendable {
         var sharedAllowance: UInt64
     }
 
-    /// How far the kernel's memory limit lies above the allowance of tasks without `--memory`.
+    /// How far the cgroup limit of tasks without `--memory` lies above the memory allowed to them.
     let headroomBytes: UInt64
 
     /// The ratio of a login session's CPU weight to that of all tasks together.

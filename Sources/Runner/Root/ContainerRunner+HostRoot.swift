@@ -1,7 +1,7 @@
 extension ContainerRunner {
-    /// Builds the root for tasks without an image; returns a note if its `/etc` omits files.
+    /// Builds the root file system of tasks without an image; returns a note if `/etc` lacks files.
     ///
-    /// Call it after `recover()`. A failure is reported by the first task that needs that root.
+    /// Call it after `recover()`. A build failure is reported by the first task without an image.
     package func describeHostRoot() -> String? {
         guard configuration.rootfs == nil, let root = try? prepareHostRoot(),
             let lines = Files.text(root + HostRootfs.omissionsPath)?.split(separator: "\n"),

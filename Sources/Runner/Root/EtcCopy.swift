@@ -1,9 +1,9 @@
 import Foundation
 import Glibc
 
-/// Copies the public part of the host's `/etc` into the root for tasks without an image.
+/// Copies the public part of the host's `/etc` into the root file system of tasks without an image.
 ///
-/// A mount would be unsafe: root in a task could read any secret added to it later.
+/// Mounting `/etc` would be unsafe: root in a task could read any secret added to it later.
 struct EtcCopy {
     /// Every path that was examined; when one changes, the copy is outdated.
     private(set) var sources = FileStamps()

@@ -2,7 +2,7 @@ import Glibc
 
 /// The paths in `/etc` that symbolic links in the host's `/usr` point to.
 ///
-/// Distributions move a program's settings to `/etc` and leave a link, without which it fails.
+/// Distributions move a program's settings to `/etc` and leave a link that the program needs.
 struct EtcLinks {
     /// The links' targets, sorted.
     private(set) var targets: [String] = []
@@ -36,7 +36,7 @@ struct EtcLinks {
         targets = Set(targets).sorted()
     }
 
-    /// Whether nothing suggests that software was installed since the search.
+    /// Whether the links found are still current: no software seems to have been installed since.
     var isCurrent: Bool { installed.areCurrent && Files.names(in: "\(host)/etc") == settingsNames }
 
     private mutating func search(_ directory: [String]) {

@@ -42,7 +42,7 @@ struct HostPaths {
         }
     }
 
-    /// Triggers automounts at or below `path`; returns an autofs map that may have unlisted ones.
+    /// Triggers automounts at or below `path`; returns an autofs map that may hide further mounts.
     func automount(below path: String) -> String? {
         let (top, mounts) = (Files.components(path), MountTable().mounts)
         let points = mounts.filter { $0.type == "autofs" && $0.point.starts(with: top) }.prefix(

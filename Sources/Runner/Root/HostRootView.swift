@@ -26,7 +26,7 @@ package final class HostRootView: Sendable {
         self.software = software ?? HostSoftware(host: host)
     }
 
-    /// Those of `paths` that a task without an image would not find; all if its root is missing.
+    /// The `paths` that a task without an image would not find; all if it has no root file system.
     package func missing(_ paths: [String]) async -> [String] {
         await thread.run { [self] in
             guard var tree = skeleton().map({ RootTree($0) }) else { return paths }

@@ -6,7 +6,7 @@ import Model
 ///
 /// It is a skeleton with a copy of the public settings in `/etc`; `/usr` is mounted into it. A
 /// skeleton never changes, because containers use it as their lower layer. When the host's settings
-/// change, the next task gets a new one, and the old one goes with its last container.
+/// change, the next task gets a new skeleton, and the old one is deleted once it is unused.
 final class HostRootfs: @unchecked Sendable {
     private struct Skeleton {
         let name: String

@@ -3,7 +3,7 @@ import Model
 
 /// Puts the files that every task needs into its writable layer, before the layer is mounted.
 ///
-/// They hide those of the image, links included, and the task can change them as under docker.
+/// These files hide the image's files or links, and the task can change them, as under docker.
 struct LayerFiles {
     private let plan: ContainerPlan
     private let lower: RootTree
@@ -26,8 +26,8 @@ struct LayerFiles {
                 chmod("\(settings)/\(name)", 0o644)
             }
         }
-        // A directory created in the layer overrides the image's mode and owner. So don't let a
-        // crafted symlink or home path redirect it onto another user's directory.
+        // A directory created in the writable layer overrides the image's mode and owner, so a
+        // crafted symlink or home path must not redirect its creation to another user's directory.
         let isTmpSafe = plan.spec.account == nil || lower.resolve("/tmp") == ["tmp"]
         if isTmpSafe, lower.entry("/tmp")?.mode != S_IFDIR | 0o1777,
             let tmp = try makeDirectory("/tmp")
@@ -69,7 +69,7 @@ struct LayerFiles {
         }
     }
 
-    /// Makes paths uploaded from the submitter's home appear in the task's home, by symlinks.
+    /// Symlinks the paths uploaded from the submitter's home into the task's home.
     private func linkBelowHome(in tree: inout RootTree) {
         let (user, software) = (plan.account.user, plan.spec.software)
         guard let local = plan.spec.localHome.map(Files.components), !local.isEmpty,

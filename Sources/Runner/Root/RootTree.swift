@@ -1,7 +1,7 @@
 import Glibc
 import Model
 
-/// A task's future root directory, in which symlinks resolve without escaping.
+/// A model of a task's planned root file system, in which symlinks resolve without escaping.
 struct RootTree {
     /// Something that is mounted into the tree.
     struct Mount {
@@ -117,7 +117,7 @@ struct RootTree {
 
     /// Reads a file from its beginning; `nil` when there is none, or it is no plain file.
     func read(_ path: String, limit: Int) -> [UInt8]? {
-        // Opening a device can have effects, and a pipe would keep the reader waiting.
+        // Read only regular files: opening a device can have side effects, and a pipe would block.
         entry(path)?.isFile == true ? open(path, O_NONBLOCK)?.file.read(limit: limit) : nil
     }
 
@@ -141,7 +141,7 @@ struct RootTree {
             guard let place = resolve(wanted).flatMap(place(of:)) else { return nil }
             (base, rest) = (place.base, Files.path(place.rest))
         }
-        // Try as both the daemon and the user: the node's folders need root, and NFS the user.
+        // Try as the daemon, then as the user: the node's folders need root; NFS needs the user.
         let host = HostPaths(account: account)
         func openBase(_ flags: Int32) -> Descriptor? {
             Descriptor(path: base, flags) ?? host.open(base, flags)

@@ -6,7 +6,7 @@ struct SoftwareMounts {
     /// The layers of one overlay, which the launcher assembles and the runtime mounts.
     struct Stack {
         let target: [String]
-        /// The layers, topmost first.
+        /// The overlay's layers, topmost first.
         let layers: [String]
         var isDataSet = false
     }
@@ -18,7 +18,7 @@ struct SoftwareMounts {
     }
 
     private(set) var folders: [Stack] = []
-    /// The read-only host directories overlaid to add symlinks or mount points, outer ones first.
+    /// The read-only host folders that get an overlay for symlinks or mount points, outer first.
     private(set) var extended: [[String]] = []
     private var inRoot: [Addition] = []
     private var inWork: [Addition] = []
@@ -49,7 +49,7 @@ struct SoftwareMounts {
                 throw RunnerError("cannot make a link at \(link.path)")
             }
             let path = parent + [name]
-            // An image, or the uploaded files, may have the same link.
+            // Skip the link if the image or the uploaded files already contain it.
             if tree.linkTarget(at: path) == link.target { continue }
             let addition = Addition(path: path, linkTarget: link.target)
             if path.starts(with: work) {
@@ -188,7 +188,7 @@ struct SoftwareMounts {
             for name in ["upper", "work"] { try Files.makeDirectory("\(layer)/\(name)") }
             try Files.write(text: Files.path(folder.target), to: "\(layer)/place")
             if folder.isDataSet { try DataChanges.record(folder.layers, in: layer) }
-            // An overlay shows the upper folder's owner, mode and time.
+            // The overlay's root gets its owner, mode and time from `upper`, so copy them there.
             guard let top = Files.status(folder.layers[0]) else { continue }
             _ = chown("\(layer)/upper", top.st_uid, top.st_gid)
             chmod("\(layer)/upper", top.st_mode & 0o7777)
@@ -205,9 +205,9 @@ extension ContainerPlan {
         }
     }
 
-    /// The launcher's options for `/work` and the installed folders.
+    /// The launcher's options that mount `/work` and the installed folders.
     ///
-    /// They come after the root's overlay, which gives the layer the ID mapping of `--userns`.
+    /// Pass them after the root overlay's, which give the writable layer the `--userns` ID mapping.
     func fileArguments(_ paths: ContainerPaths) -> [String] {
         guard work != nil else { return [] }
         func joined(_ layers: [String]) -> String {

@@ -7,7 +7,7 @@ import OperatingSystem
 /// The plan's `RootTree` models the project's path as a symlink to `/work`, so that all rules for
 /// `/work` hold for both paths. Only the OCI bundle turns that link into a second mount.
 struct TaskHome {
-    /// The project's second mount point; `nil` if it is only at `/work`.
+    /// Where the project is mounted besides `/work`; `nil` if it is only at `/work`.
     private(set) var project: [String]?
     /// The container path of the submitter's home; `nil` if it cannot be placed there.
     private(set) var folder: [String]?
@@ -65,7 +65,8 @@ struct TaskHome {
         variable != nil && spec.cacheGeneration != nil && !spec.localPaths.isEmpty
     }
 
-    /// The persistent cache's path from `MAGPIE_NODE_CACHE`, for a task without a `~/.cache` mount;
+    /// The path in `MAGPIE_NODE_CACHE`, where a task with no `~/.cache` mount gets its node cache.
+    ///
     /// Python workers share values there.
     static func otherCachePath(of spec: TaskSpec) -> String? {
         let prefix = "MAGPIE_NODE_CACHE="

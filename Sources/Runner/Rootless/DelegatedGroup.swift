@@ -4,13 +4,13 @@ import OperatingSystem
 
 /// The cgroup of a user's systemd instance, in which a rootless node creates its cgroups.
 ///
-/// They are siblings of the daemon's unit, since systemd cannot restart a unit with child cgroups.
+/// The node's cgroups lie beside the daemon's unit: systemd cannot restart one with child cgroups.
 enum DelegatedGroup {
     private static let controllers: Set<Substring> = ["cpu", "memory", "pids"]
     /// How long systemd may take to move a process.
     private static let moveTimeMax: Duration = .seconds(10)
 
-    /// The delegated cgroup's path, if this process is in it and so may move processes there.
+    /// The delegated cgroup's path, if this process is inside it and may thus move processes in it.
     static var current: String? {
         own?.hasPrefix(manager + "/") == true && hasControllers == true ? manager : nil
     }

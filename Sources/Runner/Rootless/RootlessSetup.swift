@@ -66,7 +66,7 @@ enum RootlessSetup {
         return given
     }
 
-    /// The launcher's options that make the namespace.
+    /// The launcher's options that create the rootless user namespace.
     static func arguments(_ given: Given = given()) -> [String] {
         let (users, groups, needsMappers) = given.maps
         return (needsMappers ? ["--mappers"] + (given.mappers ?? []) : [])

@@ -59,8 +59,8 @@ extension RootlessUser {
 
     /// Launcher options to join the namespace of containers that an earlier daemon left running.
     ///
-    /// Half-removed bundles and zombies, which keep their namespace until reaped, are ignored, so
-    /// that they cannot keep an outdated ID mapping in use.
+    /// Half-removed containers and zombies are ignored: their namespace, which a zombie keeps until
+    /// it is reaped, could keep an outdated ID mapping in use.
     static func joining(_ run: String) -> [String] {
         guard let inode: UInt64 = Files.number(mark(in: run)) else { return [] }
         for name in Files.names(in: "\(run)/bundles")

@@ -1,2 +1,2 @@
-// Re-exported because most files here and this target's interfaces use it.
+// Re-exported because most of this target's files and its interfaces use this module.
 @_exported public import OperatingSystem

@@ -9,7 +9,7 @@ package struct MachineShare: Sendable {
     /// The process's memory limit in bytes; `nil` without a limit.
     package let memoryBytes: UInt64?
 
-    /// Reads this process's limits.
+    /// Reads the resource limits that apply to this process.
     package init(environment: [String: String]) {
         let (cgroups, groups) = (Cgroups(), Self.groups())
         func limits(_ controller: String, _ read: (String) -> UInt64?) -> [UInt64] {

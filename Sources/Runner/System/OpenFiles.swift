@@ -1,7 +1,6 @@
 import Model
 
-/// How many files this process may have open; each container takes two descriptors here and two in
-/// the guard.
+/// This process's open-file limit; each container uses two descriptors here and two in the guard.
 package enum OpenFiles {
     /// The limits with which the process was started; containers get the same.
     static let atStart: (soft: UInt64, hard: UInt64) = Ulimit.Kind.nofile.own

@@ -101,7 +101,7 @@ struct ContainerWork {
         }
     }
 
-    /// Removes a container's layer, once nobody reads it; `/work` is kept if it `mayHaveRun`.
+    /// Removes a container's layer once nobody reads it; keeps `/work` if the program `mayHaveRun`.
     func removeLayer(_ paths: ContainerPaths, mayHaveRun: Bool) {
         kept.release(paths, mayHaveRun: mayHaveRun)
         folders.change(paths.id) { Files.remove(paths.layer) }
@@ -124,7 +124,7 @@ struct ContainerWork {
         staged.cache = try inputs.perform("prepare the task's cache", paths) {
             try caches.acquire(for: plan, paths)
         }
-        // Only chunk 0 keeps its notice about inputs: the others' are equal and cost memory.
+        // Only chunk 0 keeps its notice about inputs; other chunks' copies would waste memory.
         if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
         // Links among the inputs decide where the mounts below /work end up.
         let plan = try plan.mountingWork(paths.work, for: plan.spec, staged: staged)
@@ -149,7 +149,7 @@ struct ContainerWork {
         }
     }
 
-    /// Runs the program under `magpie-chunk`, if installed, so the container survives its exit.
+    /// Runs the program under `magpie-chunk`, if installed, so the container outlives the program.
     private func stageParent(_ plan: ContainerPlan, _ paths: ContainerPaths) throws -> ContainerPlan
     {
         var plan = plan

@@ -4,11 +4,11 @@ import Model
 
 /// Finds a task's changes to its data sets, and parent tasks' files that the data sets hide.
 enum DataChanges {
-    /// How many entries of a set's upper layer are looked at.
+    /// The most entries that are examined in the upper overlay layer of a data set.
     private static let searchedCountMax = 10_000
     private static let lowerFile = "data-layers"
 
-    /// Marks a container's upper layer as that of a data set with these lower layers.
+    /// Records that the upper layer `layer` belongs to a data set with these lower layers.
     static func record(_ lower: [String], in layer: String) throws(SystemError) {
         try Files.write(text: lower.joined(separator: "\0"), to: "\(layer)/\(lowerFile)")
     }
@@ -48,7 +48,7 @@ enum DataChanges {
         let clauses = spec.data.compactMap { mount -> String? in
             guard case let whole = Files.components(mount.path), whole.starts(with: work),
                 case let way = Array(whole.dropFirst(work.count)),
-                // A parent task may have made a component of the path a symlink.
+                // A parent task may have replaced a component of the path with a symlink.
                 way.indices.allSatisfy({
                     Files.status(top + Files.path(way[...$0]))?.isDirectory == true
                 }), !Files.names(in: top + Files.path(way)).isEmpty
@@ -59,7 +59,7 @@ enum DataChanges {
         return ImportUnpacker.notice(clauses, about: files)
     }
 
-    /// Whether a file was only opened for writing, which copies it to the upper layer.
+    /// Whether an upper-layer file is an unchanged copy, made when it was opened for writing.
     private static func isCopy(_ status: stat, of path: String) -> Bool {
         guard status.isFile, let old = Files.status(path) else { return false }
         return (status.st_size, status.st_mtim.tv_sec, status.st_mtim.tv_nsec)

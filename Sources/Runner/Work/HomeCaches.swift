@@ -18,7 +18,7 @@ final class HomeCaches: Sendable {
     /// The most caches on a node.
     static let countMax = 1_024
     private static let idleTimeMax: Duration = .seconds(30 * 86_400)
-    /// How long a size is trusted while tasks keep using the cache; measuring walks all its files.
+    /// How long the measured size of a cache in use stays valid; measuring walks all its files.
     private static let measureInterval: Duration = .seconds(60)
     private static let linkName = "home-cache"
 
@@ -39,9 +39,9 @@ final class HomeCaches: Sendable {
         Files.linkTarget("\(paths.layer)/\(linkName)")
     }
 
-    /// Finds or makes a task's cache, and keeps it while the container's layer exists.
+    /// Finds or makes a task's persistent `~/.cache`, protected while the container's layer exists.
     ///
-    /// - Returns: `nil` for a task that gets none. With `--disk`, the cache stays in the limited layer.
+    /// - Returns: `nil` if the task gets none, as with `--disk`, whose quota must cover `~/.cache`.
     func acquire(for plan: ContainerPlan, _ paths: ContainerPaths) throws(RunnerError) -> String? {
         let (spec, user) = (plan.spec, plan.account.user)
         let project = plan.home.hasHomeCache(spec) ? spec.localPaths.first : nil
@@ -145,7 +145,7 @@ final class HomeCaches: Sendable {
             \.1)
     }
 
-    /// The newest generation of each key.
+    /// The newest generation number of each home cache, by the cache's key.
     private var generations: [String: UInt32] {
         Dictionary(Files.names(in: directory).compactMap(Self.parse), uniquingKeysWith: max)
     }

@@ -14,7 +14,7 @@ struct ImportUnpacker {
     private var unchanged: [(tree: BlobDigest, files: Set<TreePath>)] = []
     /// All paths in `unchanged`; the chunks of an array mostly have the same ones.
     private var deferred: Set<TreePath> = []
-    /// Companion files (journals, indexes) that a parent task deleted on changing their main file.
+    /// Journals and index files that a parent task deleted when it changed their data file.
     private var outdated: Set<TreePath> = []
     /// Stale journals and indexes omitted from another parent's files or the task's own upload.
     private var leftOut: Set<TreePath> = []
@@ -24,7 +24,7 @@ struct ImportUnpacker {
     private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
     /// For each ancestor task, the paths that its descendants wrote or deleted.
     private var superseded: [TaskID: Set<TreePath>] = [:]
-    /// The paths that the current parent task wrote or deleted; `nil` unless it has ancestors.
+    /// The paths that the parent being unpacked wrote or deleted; `nil` if it has no ancestors.
     private var changed: Set<TreePath>?
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
@@ -125,7 +125,7 @@ struct ImportUnpacker {
         overwritten = overwritten ?? imported.overwritten
     }
 
-    /// Hides older tasks' versions of the paths that a parent wrote, or deleted with `--delete`.
+    /// Hides ancestor tasks' versions of the paths that a parent wrote, or deleted with `--delete`.
     private mutating func supersedeAncestors(of imported: ImportedFiles) throws {
         guard var paths = changed.take() else { return }
         let wanted = try TreePath(imported.path)
@@ -138,7 +138,7 @@ struct ImportUnpacker {
         }
     }
 
-    /// The paths that one output part carried over from its inputs, while another part wrote them.
+    /// The paths that one of `parts` wrote and another only inherited from its inputs.
     private mutating func remadeFiles(in parts: [OutputPart]) throws -> Set<TreePath> {
         var (carried, remade): (Set<TreePath>, Set<TreePath>) = ([], [])
         for part in parts where parts.count > 1 { carried.formUnion(try marks(of: part).carried) }
@@ -154,14 +154,15 @@ struct ImportUnpacker {
 
     /// Unpacks the task's own inputs, except for paths that parents' outputs already have.
     ///
-    /// Skipped inputs are not kept under a new name: the user has them, and `out/*` would match.
+    /// Skipped inputs are not kept under a new name: the user still has the originals, and a glob
+    /// such as `out/*` would match the copies.
     mutating func add(inputs: BlobDigest, admit: (TreeProgress) throws -> Void) throws {
         _ = try add(
             OutputPart(tree: inputs), below: .root, omitting: deleted.own, suffix: nil, admit: admit
         )
     }
 
-    /// Writes the baseline, if the options ask for one.
+    /// Finishes unpacking, and writes the baseline for detecting changed files, if requested.
     ///
     /// - Returns: A notice for the user; often empty.
     func finish() throws -> String {

@@ -4,7 +4,7 @@ import Model
 
 /// Finds or unpacks the layers that one task mounts.
 struct InputLayers {
-    /// An unpacking job; it passes upcoming write sizes to a callback, which throws to refuse.
+    /// An unpacking job, which reports each write's size to a callback that throws to refuse it.
     typealias Job = ((TreeProgress) throws -> Void) throws -> Void
 
     private let trees: UnpackedTrees
@@ -123,13 +123,13 @@ struct InputLayers {
         }[0]
     }
 
-    /// Returns a notice of the inputs that parents' files hide; cached among the unpacked trees.
+    /// A notice that lists the inputs hidden by parent tasks' files; cached in `UnpackedTrees`.
     private func hidden(_ tree: BlobDigest, _ inputs: [String], by parents: String) throws -> String
     {
         let kept = try layers(named: "hidden \(tree) \(parents)") { draft, _ in
             let reader = try blobs.reader(of: tree)
             try TreeManifest(root: tree, from: reader).forEachEntry(from: reader) {
-                // Copy instead if an uploaded journal would appear beside a parent's database.
+                // No overlay: an uploaded journal would appear beside a parent task's database.
                 if let database = $0.path.database,
                     MergeHistory.exists(database, in: "\(parents)/root"),
                     !MergeHistory.exists($0.path, in: "\(parents)/root")

@@ -32,9 +32,9 @@ package final class KeptWork: Sendable {
     /// Blocks until all queued scans and deletions are done.
     func waitUntilIdle() { for queue in [surveys, deletions] { queue.waitUntilEmpty() } }
 
-    /// Keeps `/work`, if needed, before its layer is removed.
+    /// Turns `/work` into a kept folder, if needed, before the container's layer is removed.
     ///
-    /// After a reboot, `mayHaveRun` is only a guess.
+    /// `mayHaveRun` is whether the program started, which is only a guess after a reboot.
     func release(_ paths: ContainerPaths, mayHaveRun: Bool) {
         let (id, work) = (paths.id, paths.work)
         if mayHaveRun, Files.exists(work.root), work.result.map({ $0.files != nil }) ?? true {
@@ -51,7 +51,7 @@ package final class KeptWork: Sendable {
 
     private func report(_ id: ContainerID) {
         guard let observer = observer.withLock({ $0 }), folders.isKept(id) else { return }
-        // While the container exists, its outputs may be stored again, which needs the inputs.
+        // Keep the inputs while the container exists: storing its outputs again would need them.
         let isFinal = !Files.exists(ContainerPaths(id, configuration).bundle)
         observer(folders.read(id) { describe($0, of: id, isFinal: isFinal) })
     }
@@ -72,7 +72,7 @@ package final class KeptWork: Sendable {
             return KeptFolder(
                 id: id, sizeBytes: DiskSurvey.sizeBytes(of: folder.root), entryCount: 1)
         }
-        // Detach the inputs if possible, or they stay unpacked as long as the folder exists.
+        // Release the unpacked inputs if possible, or they use disk space while the folder is kept.
         if isFinal, changes.entryCount > 0, !folder.inputLayers.isEmpty,
             (try? ChangeSurvey(of: folder.root, options: folder.confined(options)))?.borrowed == []
         {

@@ -7,14 +7,14 @@ import FileTrees
 struct LargeJobLimit: Sendable {
     /// How many large jobs run at once; each holds buffers of several MiB.
     static let jobsMax = 3
-    /// A job is small up to this many bytes.
+    /// The most bytes that a job may process and still count as small.
     static let smallSizeBytesMax: UInt64 = 8 << 20
-    /// A job is small up to this many entries.
+    /// The most files, folders and links that a job may process and still count as small.
     static let smallEntryCountMax: UInt64 = 4_096
 
     private let slots = DispatchSemaphore(value: LargeJobLimit.jobsMax)
 
-    /// One job's claim on a slot; for the job's own thread.
+    /// One job's handle on a concurrency slot; use it only on the job's own thread.
     final class Ticket {
         private let slots: DispatchSemaphore
         fileprivate var hasSlot = false

@@ -82,7 +82,7 @@ struct MarkFinder {
 
     /// Marks untouched outputs as unchanged uploads, or else as inherited from parent tasks.
     ///
-    /// An uploaded companion file, such as a journal, counts as deleted if a parent displaced it.
+    /// An uploaded journal or index file counts as deleted if a parent's outputs displaced it.
     private func sort(
         _ same: [TreePath: TreeEntry], of kept: [TreePath: TreeEntry], into marks: inout OutputMarks
     ) throws {
@@ -105,7 +105,7 @@ struct MarkFinder {
         }
     }
 
-    /// Marks a database and its journals alike: as written if any got new data, else as unwritten.
+    /// Marks a database and all its journals as written if any has new data, else as unwritten.
     private static func markDatabases(
         among kept: [TreePath: TreeEntry], in marks: inout OutputMarks
     ) {

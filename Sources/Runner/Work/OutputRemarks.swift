@@ -87,7 +87,7 @@ struct OutputRemarks {
     /// The path of the submitter's home; `nil` unless the task uses that path as its own home.
     private var home: String? { Files.text(paths.hereMark).flatMap { $0.isEmpty ? nil : $0 } }
 
-    /// The discarded files in the task's home; `settings` are those in dot folders but `.cache`.
+    /// The discarded files in the task's home; `settings` lists dot folders other than `.cache`.
     private func homeFiles() -> (plain: PathTally, settings: PathTally) {
         var (plain, settings) = (PathTally(), PathTally())
         guard let home else { return (plain, settings) }
@@ -95,7 +95,7 @@ struct OutputRemarks {
         let named = paths.work.homePaths?.map { "\($0)".dropFirst(TaskFiles.homeFolder.count + 1) }
         let base = named == nil ? "\(paths.layer)/upper" : paths.work.root
         let way = Files.components(named == nil ? home : TaskFiles.homeFolder)
-        // The task may have made a component of the path a symlink.
+        // The task may have replaced a component of the path with a symlink.
         guard
             way.indices.allSatisfy({
                 Files.status(base + Files.path(way[...$0]))?.isDirectory == true

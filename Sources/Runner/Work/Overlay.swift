@@ -3,8 +3,8 @@ import Glibc
 
 /// A detached overlay mount, visible only to this process and unmounted on release.
 ///
-/// A container's own mounts are in its monitor's namespace. The daemon reads the same layers this
-/// way, so that no crash leaves a mount behind.
+/// A container's own mounts are in its monitor's namespace. The daemon reads a container's layers
+/// through a detached mount, so that no crash leaves a mount behind.
 final class Overlay: Sendable {
     /// The path of the merged files.
     let path: String
@@ -38,9 +38,9 @@ final class Overlay: Sendable {
         path = "/proc/self/fd/\(mount.number)/."
     }
 
-    /// Mount options, as in `magpie-launch`, that let inputs be renamed or chmodded without a copy.
+    /// The mount options that let inputs be renamed or chmodded without a copy.
     ///
-    /// A user namespace forbids these options; see `RootlessInputs`.
+    /// `magpie-launch` uses the same options. A user namespace forbids them; see `RootlessInputs`.
     private static let options =
         RootlessUser.current == nil
         ? "redirect_dir=on,metacopy=on,index=off" : "userxattr,index=off"
@@ -68,7 +68,7 @@ final class Overlay: Sendable {
         return isSeen == true
     }
 
-    /// Keeps the overlay while `body` uses its path.
+    /// Calls `body` with the overlay's path, and keeps the overlay mounted until it returns.
     func read<Value>(_ body: (String) throws -> Value) rethrows -> Value {
         try withExtendedLifetime(self) { try body(path) }
     }

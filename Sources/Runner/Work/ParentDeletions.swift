@@ -1,7 +1,7 @@
 import FileTrees
 import Model
 
-/// Finds the uploads deleted by parent tasks with `--delete`, to hide them as a local run would.
+/// Finds the uploaded files that parents with `--delete` deleted, so dependents don't see them.
 struct ParentDeletions {
     private struct Parent {
         let deleted: Set<TreePath>

@@ -2,17 +2,17 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Lets the tasks of a rootless node share large inputs.
+/// Lets the tasks of a rootless node share large inputs through an overlay.
 ///
 /// In a user namespace an overlay cannot rename a folder of its lower layers. So small inputs are
-/// copied, and so are the small folders among large ones. Source: decision 110.
+/// copied instead, as are the small folders of large inputs. Source: decision 110.
 struct RootlessInputs {
-    /// How much is copied for one task at most, in bytes.
+    /// The most bytes of inputs that are copied to one task's upper overlay layer.
     private let copySizeBytesMax: UInt64
 
     private static let entrySizeBytes: UInt64 = 4_096
 
-    /// `nil` if all of a task's inputs are to be copied.
+    /// Sets a task's copy limit; `nil` if its inputs are small enough to be copied whole.
     init?(for spec: TaskSpec) {
         // A chunk gets a lower limit, since an array makes many copies.
         copySizeBytesMax = spec.chunk == nil ? 256 << 20 : 8 << 20
@@ -21,7 +21,9 @@ struct RootlessInputs {
         guard sizeBytes > copySizeBytesMax else { return nil }
     }
 
-    /// Copies top-level input folders to the upper layer: checkpoints, then the smallest that fit.
+    /// Copies top-level input folders to the overlay's upper layer, up to `copySizeBytesMax`.
+    ///
+    /// Checkpoint folders come first, then the others from the smallest up.
     func copyFolders(into folder: WorkFolder, of spec: TaskSpec) throws {
         // Checkpoint folders come first, because programs often rename them.
         let checkpoints = (spec.checkpoint?.folders ?? []).compactMap { Files.components($0).first }

@@ -6,9 +6,9 @@ import Model
 /// Caches the trees that tasks have mounted, so that each is unpacked once.
 ///
 /// A tree is built in the trash and renamed into place, so a killed daemon leaves no partial tree.
-/// It is not synced first; instead each boot of the machine has its own folder, and takes over only
-/// the `SyncedTrees` of earlier ones. Each task's folder
-/// records the trees that it uses, so that record survives a daemon restart.
+/// Trees are not fsynced first, so each boot of the machine has its own folder, and reuses only the
+/// `SyncedTrees` of earlier boots. Each task's folder lists the trees that the task uses, so the
+/// list survives a daemon restart.
 final class UnpackedTrees: DiskCache, @unchecked Sendable {
     /// One unpacked tree's metadata.
     struct Record: Codable {
@@ -24,7 +24,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         var isDataSet: Bool?
     }
 
-    /// How many trees are kept.
+    /// The most unpacked trees that are kept.
     static let countMax = 2_048
     /// How many layers a tree may have.
     static let depthMax = 8
@@ -127,7 +127,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         let record = try unpack(draft)
         try Files.write(Array(try JSONEncoder().encode(record)), to: "\(draft)/record")
         return try condition.withLock {
-            // Remove any old copy, which lost a layer or was damaged by hand.
+            // Remove any old copy of the tree: it has lost a base layer, or someone damaged it.
             synced.remove("\(directory)/\(key)")
             Files.remove("\(directory)/\(key)")
             guard rename(draft, "\(directory)/\(key)") == 0 else {
@@ -178,7 +178,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// A tree's key and those of the trees below it; `nil` unless all are there.
+    /// The keys of a tree and of its chain of base trees; `nil` if any is not unpacked.
     private func stack(of key: String) -> [String]? {
         let keys = Array(
             sequence(first: key) { [trees] in trees[$0]?.record.base }.prefix(Self.depthMax))

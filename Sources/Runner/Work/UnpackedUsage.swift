@@ -2,11 +2,11 @@
 package struct UnpackedUsage: Sendable {
     /// The disk space that the trees take.
     package var sizeBytes: UInt64 = 0
-    /// The disk limit for trees that no task uses.
+    /// The disk limit for unpacked trees that no task uses.
     package var budgetBytes: UInt64
-    /// How many trees there are.
+    /// The number of unpacked trees.
     package var count = 0
-    /// How often a task found a tree ready.
+    /// How often a task found its tree already unpacked.
     package var hitCount: UInt64 = 0
     /// How many trees were unpacked.
     package var missCount: UInt64 = 0

@@ -4,7 +4,7 @@ import Model
 
 /// The folder that a task sees as `/work`, with the records that identify its outputs.
 ///
-/// The task controls everything below `root`, and nothing beside it.
+/// The task controls everything below `root`, but not the records, which are outside `root`.
 struct WorkFolder: Sendable {
     /// The directory that contains `root` and the records.
     let directory: String
@@ -125,7 +125,7 @@ struct WorkFolder: Sendable {
 
     // MARK: While and after it runs
 
-    /// The paths under which the container shows this folder; `nil` if an older release started it.
+    /// The container paths of this folder; `nil` if an older release started the container.
     var names: WorkNames? {
         Files.text(namesFile).map {
             WorkNames(
@@ -134,8 +134,9 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// The paths in the task's home that the user included in the run, as with `--home-path`; `nil`
-    /// if the home is outside this folder.
+    /// The home paths that the user sent with the task, as with `--home-path`.
+    ///
+    /// It is `nil` if the task's home is outside this work folder.
     var homePaths: [TreePath]? {
         Files.read(homePathsFile)?.split(separator: 0).compactMap { TreePath(valid: Array($0)) }
     }
@@ -168,7 +169,9 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// Calls `body` with the folder's path and options to pack `selection` (`nil`: changed files).
+    /// Calls `body` with the folder's path and the options that pack `selection`.
+    ///
+    /// A `nil` selection means all changed files.
     func select<Value>(
         _ selection: PackSelection?, _ options: PackOptions,
         _ body: (String, PackOptions) throws -> Value
@@ -194,7 +197,7 @@ struct WorkFolder: Sendable {
         return try view(select)
     }
 
-    /// Calls `body` with a path to the files as the task sees them, and a selection of its changes.
+    /// Calls `body` with a path to the files as the task sees them, and which ones it changed.
     func view<Value>(_ body: (String, PackSelection) throws -> Value) throws -> Value {
         try withChanges { changes in
             guard case .overlaid = changes else { return try body(root, changes) }
@@ -250,14 +253,14 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// Packs the selected files of a `view`, without the mount points.
+    /// Packs the selected files in `folder`, a path from `view`, without the mount points.
     func pack(_ folder: String, into writer: TreeWriter, _ options: PackOptions) throws -> FileTree
     {
         try TreePacker.pack([PackSource(path: folder)], into: writer, options: confined(options))
             .tree
     }
 
-    /// The options for a walk of a `view`, which follows no link and leaves out the mount points.
+    /// Pack options for walking the task's files, which follow no link and skip mount points.
     func confined(_ options: PackOptions) -> PackOptions {
         var options = options
         options.isUntrusted = true
@@ -268,8 +271,8 @@ struct WorkFolder: Sendable {
             if let homePaths, Self.homeFolder.contains(path),
                 !homePaths.contains(where: { $0.contains(path) || $0 == path.database })
             {
-                // In the rest of the home, skip dot files (settings, caches), but keep other files
-                // for `client cp`.
+                // In the home outside `homePaths`, skip dot files (settings, caches), but keep
+                // other files for `client cp`.
                 if status.kind == .folder, homePaths.contains(where: path.contains) {
                     return .descend
                 }
@@ -282,7 +285,7 @@ struct WorkFolder: Sendable {
         return options
     }
 
-    /// Where something is mounted below `/work`.
+    /// The mount points below `/work`.
     var mountPoints: [TreePath] {
         (Files.read(mountsFile) ?? []).split(separator: 0).compactMap {
             try? TreePath(String(decoding: $0, as: UTF8.self))

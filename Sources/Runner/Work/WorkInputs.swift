@@ -6,19 +6,19 @@ import Synchronization
 final class WorkInputs: Sendable {
     /// Why a task's inputs could not be unpacked into its folder.
     enum Failure: Error, Hashable {
-        /// The task cannot run: no node would do better, or this one has refused it too often.
+        /// The task fails: no other node would do better, or this node has refused it too often.
         case task(String)
-        /// This node lacks the room or the blobs for this task, but can run others.
+        /// This node lacks the disk space or the blobs for this task, but can run other tasks.
         case declined(String)
         /// This node's disk gives errors.
         case node(String)
     }
 
-    /// How often this node may refuse a task before the task fails; that takes about two minutes.
+    /// How often this node may refuse a task before the task fails, after about two minutes.
     ///
     /// Refusals do not count as attempts, so a task that fits nowhere would be tried for ever.
     static let refusalsMax = 8
-    /// The most tasks whose refusals are counted; the least recently refused is dropped.
+    /// The most tasks whose unpacking refusals are counted; the least recently refused is dropped.
     private static let refusedTasksMax = 4_096
     /// The disk space that a small file or a folder takes.
     private static let entrySizeBytes: UInt64 = 4_096
@@ -76,7 +76,7 @@ final class WorkInputs: Sendable {
             options.owner = owner
             options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
             if options.isCanceled() { throw FileTreeError.canceled }
-            // Hold a job slot only while writing: a task that we wait for may need one to unpack.
+            // Hold a `LargeJobLimit` slot only while writing: we may await a task that needs one.
             let shared = InputLayers(
                 trees, blobs, for: folder, options: options, canStack: tryOverlay()
             ) { [self, options] in try write(quotaBytes: nil, options, $0) }
@@ -110,13 +110,13 @@ final class WorkInputs: Sendable {
         } catch {
             let failure = classify(
                 error, "unpack the task's files", in: folder, hasQuota: quotaBytes != nil)
-            // Free the disk space now, or the node may be unable to record the refusal.
+            // Free the disk space now, or the node may fail to record that it declined the task.
             if case .declined = failure { Files.remove(folder.directory) }
             throw counted(failure, of: id.task)
         }
     }
 
-    /// Runs another step that reads a task's inputs, and classifies its errors as `fill` does.
+    /// Runs `step`, which reads a task's inputs, and converts any error to a `Failure`.
     func perform<Value>(
         _ action: String, _ paths: ContainerPaths,
         _ step: () throws -> Value
@@ -140,7 +140,7 @@ final class WorkInputs: Sendable {
         }
     }
 
-    /// Unpacks the inputs and the imports into the task's own folder; returns its `inputNotice`.
+    /// Unpacks the inputs and parents' outputs into the task's folder; returns a user notice.
     private func copy(
         _ files: TaskFiles, into folder: WorkFolder, options: UnpackOptions, quotaBytes: UInt64?
     ) throws -> String? {

@@ -1,8 +1,8 @@
 import FileTrees
 
-/// The paths under which a container shows the folders of its `/work`.
+/// The container paths at which `/work` and its subfolders are mounted.
 struct WorkNames: Sendable {
-    /// Each mount point, and the folder in `/work` that it shows; an earlier one wins.
+    /// Each mount point and the folder of `/work` mounted there; the first match wins.
     private var mounts: [(point: String, folder: String)]
 
     /// Makes a mapping with a single mount: all of `/work` at `top`.
@@ -15,7 +15,7 @@ struct WorkNames: Sendable {
 
     var fields: [String] { mounts.flatMap { [$0.point, $0.folder] } }
 
-    /// The mount points that show the whole `/work` folder.
+    /// The container paths at which the whole `/work` folder is mounted.
     var tops: [String] { mounts.filter(\.folder.isEmpty).map(\.point) }
 
     mutating func add(_ point: String, for folder: String) { mounts.append((point, folder)) }

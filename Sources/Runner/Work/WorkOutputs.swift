@@ -122,7 +122,7 @@ final class WorkOutputs: Sendable {
         }
     }
 
-    /// Stores the outputs so far at or below a path, and reads only what has changed since the last time.
+    /// Stores the current outputs at or below `path`, reading only files changed since last stored.
     private func storeRound(below path: TreePath, of folder: WorkFolder, _ files: TaskFiles) throws
         -> FileTree
     {
@@ -141,7 +141,9 @@ final class WorkOutputs: Sendable {
         }
     }
 
-    /// Asynchronously snapshots `path`, or else the outputs so far; `isLending` skips storing it.
+    /// Asynchronously snapshots `path` in a task's folder, or the outputs so far if it is `nil`.
+    ///
+    /// With `isLending`, the snapshot is served from the folder instead of being stored.
     func snapshot(
         _ id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void

@@ -12,7 +12,7 @@ final class HeldExit: Sendable {
     enum Point {
         /// The process keeps its files and terminal, so its children get no SIGPIPE or SIGHUP.
         case beforeCleanup
-        /// The process is a zombie.
+        /// The process has released its files and is a zombie.
         case afterCleanup
     }
 
@@ -25,9 +25,9 @@ final class HeldExit: Sendable {
     private let state = Mutex(State.untraced)
     private let released = DispatchSemaphore(value: 0)
 
-    /// Returns when the hold is in place; a `nil` point means no hold.
+    /// Starts delaying the exit of `process` at `point`, and returns once that is in effect.
     ///
-    /// `didExit` gets the exit code.
+    /// With a `nil` point, the exit is not delayed. `didExit` gets the exit code.
     init(
         of process: pid_t, at point: Point?, didExit: @escaping @Sendable (Int32) -> Void = { _ in }
     ) {
@@ -47,7 +47,7 @@ final class HeldExit: Sendable {
         isTried.wait()
     }
 
-    /// Lets the parent learn of the exit, now or when it comes.
+    /// Lets the parent process learn of the exit, now or when it happens.
     func release() { released.signal() }
 
     var hasEnded: Bool {

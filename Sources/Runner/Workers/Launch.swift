@@ -1,7 +1,7 @@
 import Glibc
 import Model
 
-/// The launchers, such as torchrun and mpirun, and their workers among a container's processes.
+/// The launchers (such as torchrun or mpirun) and their workers found in a container.
 struct Launch {
     /// The topmost processes with a worker's environment variable, such as `PMI_RANK`.
     private(set) var workers: Set<pid_t> = []
@@ -9,7 +9,7 @@ struct Launch {
     private(set) var orphans: Set<pid_t> = []
     /// The processes that have started the workers.
     private(set) var launchers: Set<pid_t> = []
-    /// Whether a launcher was found, even if only by name: short-lived workers may be missed.
+    /// Whether a launcher was found, even by name alone, as a scan may miss short-lived workers.
     private(set) var hasLauncher = false
 
     private static let variables = ["TORCHELASTIC_RUN_ID", "OMPI_COMM_WORLD_RANK", "PMI_RANK"]
@@ -19,7 +19,7 @@ struct Launch {
     /// MPICH and Intel MPI put proxies between the launcher and its workers.
     private static let proxyPrefix = "hydra_"
 
-    /// Scans `/proc`, ignoring processes that `client exec` started; blocks.
+    /// Finds a container's launchers and workers in `/proc`, ignoring `client exec`'s; blocks.
     ///
     /// `known` processes still count as workers: their environment is unreadable during exit or
     /// exec, and their children would be mistaken for workers.

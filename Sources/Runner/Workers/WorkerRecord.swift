@@ -6,7 +6,7 @@ import Model
 ///
 /// Times are milliseconds since 1970.
 struct WorkerRecord: Codable, Equatable {
-    /// An interval in which workers died, perhaps in the middle of a save.
+    /// An interval in which workers died, perhaps while saving a checkpoint.
     private struct Loss: Codable, Equatable {
         /// When all workers were last seen alive.
         var start: Int64
@@ -91,7 +91,7 @@ struct WorkerRecord: Codable, Equatable {
         success.map { time.milliseconds <= $0 } ?? false
     }
 
-    /// When a worker may first have died, ignoring deaths that precede the save at `time`.
+    /// The earliest time a worker may have died, ignoring deaths before the checkpoint at `time`.
     func firstLoss(affecting time: WallTime, includingAccepted: Bool = true) -> WallTime? {
         losses.first { time.milliseconds < $0.end && (includingAccepted || !$0.isAccepted) }
             .map { WallTime(milliseconds: $0.start) }

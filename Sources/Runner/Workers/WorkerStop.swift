@@ -3,11 +3,11 @@ import Model
 
 /// Sends the stop signal to a container's program, or to its workers if it has a launcher.
 ///
-/// A launcher kills its workers when it is signaled or one of them dies, and the container ends
-/// with its program. To give every worker its grace period, exits are hidden from the launcher
-/// until all workers have ended, and a wrapper script's exit is held until the launcher's.
+/// A launcher, such as torchrun, kills its workers when it is signaled or one of them dies, and the
+/// container ends with its program. To give every worker its grace period, workers' exits are
+/// hidden from the launcher until all have ended. A wrapper script's exit waits for the launcher's.
 struct WorkerStop {
-    /// How many workers' exits are held at a time; each takes a thread.
+    /// The most worker processes whose exit is delayed at once; each needs a `HeldExit` thread.
     static let holdsMax = 256
     private static let lookIntervalMicroseconds: UInt32 = 100_000
     /// How many polls to wait for a launcher to exit after its workers have.
@@ -31,7 +31,7 @@ struct WorkerStop {
     /// Sends the signals, calls `didSignal`, and blocks until launchers and workers have ended.
     mutating func run(didSignal: () -> Void) {
         processes.endWait(paths)
-        // For a chunk, signal `magpie-chunk` itself, which forwards the signal to its member.
+        // For a chunk, signal `magpie-chunk` itself, which forwards it to the running array member.
         let launch =
             signal == SIGKILL || paths.memberCount != nil ? nil : Launch(in: paths, processes)
         guard let launch, !launch.workers.isEmpty, let program = paths.program else {
@@ -63,9 +63,10 @@ struct WorkerStop {
         if isIdle { processes.signal(paths, signal) }
     }
 
-    /// Waits briefly for a launcher to exit after its workers, then signals it.
+    /// Waits briefly for a launcher, such as torchrun, to exit after its workers, then signals it.
     ///
-    /// Only its own exit code shows whether the workers saved just because another rank stopped.
+    /// Its own exit code is the only way to tell whether the workers saved a checkpoint just
+    /// because another rank stopped.
     private func stopIfLingering(_ launcher: pid_t) {
         for _ in 0..<Self.lingerLooksMax where ContainerProcess.isRunning(launcher) {
             usleep(Self.lookIntervalMicroseconds)
@@ -74,7 +75,7 @@ struct WorkerStop {
     }
 
     private mutating func step() {
-        // Check for exits first, so that the scan finds the orphans that they left.
+        // Check for exited workers first, so that the process scan finds their orphaned children.
         let ended = holds.values.filter(\.hasEnded)
         hasFailed = hasFailed || ended.contains { !$0.hasSucceeded }
         launchers = launchers.filter(ContainerProcess.isRunning)
@@ -89,7 +90,7 @@ struct WorkerStop {
     private mutating func signalNew(in launch: Launch) {
         launchers.formUnion(launch.launchers)
         let new = launch.workers.union(hasFailed ? launch.orphans : []).filter { holds[$0] == nil }
-        // Hold all exits before signaling: one worker may make another exit.
+        // Delay every worker's exit before signaling any: one worker may make another exit.
         for process in new {
             holds[process] = HeldExit(
                 of: process, at: holds.count < Self.holdsMax ? .afterCleanup : nil)

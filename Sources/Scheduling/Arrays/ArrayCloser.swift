@@ -5,7 +5,7 @@ import Model
 /// Any node may do each of these, any number of times. The first node in the array's
 /// `CandidateRing` acts at once, and the others only after a while without progress.
 struct ArrayCloser: Sendable {
-    /// The most chunks that one step closes, which fill four lock requests.
+    /// The most chunks that are closed at once: enough for four lock requests.
     static let batchMax = 256
     /// The minimum time between merges of results into the summary.
     private static let foldInterval: Duration = .milliseconds(250)
@@ -13,7 +13,7 @@ struct ArrayCloser: Sendable {
     private static let backupDelay: Duration = .seconds(2)
     /// How long closing an array waits for missing results after the last progress.
     private static let resultsWait: Duration = .seconds(30)
-    /// How long a collected chunk may lack a result before it is given up.
+    /// How long to wait for the missing result of a collected chunk before giving up on it.
     private static let collectedWait: Duration = .seconds(600)
 
     /// When a chunk's close or result last arrived, or the array was stopped.
@@ -39,12 +39,12 @@ struct ArrayCloser: Sendable {
     /// Records that results were merged into the summary.
     mutating func folded() { unfoldedSince = nil }
 
-    /// Moves `cursor` back to a released chunk, so that `stopChunks` closes it.
+    /// Rewinds `cursor` to a chunk whose claim was released, so that `stopChunks` closes it.
     mutating func released(_ number: Int) { cursor = min(cursor, number) }
 
     // MARK: Steps
 
-    /// Merges closed chunks' rows into the array's summary once that is due.
+    /// Folds closed chunks into the array's summary, once that is due.
     mutating func fold(isNeeded: Bool, _ context: ArrayContext, into step: inout ArrayStep) {
         guard isNeeded else { return unfoldedSince = nil }
         let since = unfoldedSince ?? context.now
@@ -52,9 +52,10 @@ struct ArrayCloser: Sendable {
         unfoldedSince = step.folds ? nil : since
     }
 
-    /// Closes a stopped array's next chunks below `gateEnd`, unless their holders will close them.
+    /// Closes the next batch of a stopped array's chunks, except those that their holders close.
     ///
-    /// The lock ignores the close of a claimed chunk, so passes repeat until all are closed.
+    /// Only chunks below `progress.gateEnd` are closed. The lock ignores the close of a claimed
+    /// chunk, so passes repeat until all are closed.
     mutating func stopChunks(
         _ progress: ArrayProgress, isAttended: (Int) -> Bool, _ context: ArrayContext,
         into step: inout ArrayStep

@@ -3,7 +3,7 @@ import Table
 
 /// Finds chunks by their task IDs, and counts arrays and rows, so that nothing needs a scan.
 struct ArrayIndex: Sendable {
-    /// The chunks without a row that are offered to the stealer.
+    /// The chunks that are offered to the stealer, and are not in the task table yet.
     var offers: [TaskID: ChunkID] = [:]
     /// The chunks that the lock was asked to close, and that may have no row.
     var closing: [TaskID: ChunkID] = [:]
@@ -35,7 +35,7 @@ struct ArrayIndex: Sendable {
         }
     }
 
-    /// Forgets a row, and returns its chunk; `nil` for any other record.
+    /// Removes a chunk's record from the index, and returns the chunk; `nil` if it is no chunk.
     mutating func removeRow(_ task: TaskID) -> ChunkID? {
         spentRows.remove(task)
         return rows.removeValue(forKey: task)

@@ -9,7 +9,7 @@ package struct ArrayProgress: Sendable {
     /// The members of one chunk that did not succeed.
     private struct Failure: Sendable {
         var isLost: Bool
-        /// The failed members; `nil` if all failed.
+        /// The failed array members; `nil` if all of the chunk's members failed.
         var members: MemberBitmap?
         var count: Int
         /// A lower bound on the failed members: 1 until the chunk's outcome arrives.
@@ -21,13 +21,13 @@ package struct ArrayProgress: Sendable {
     private(set) var closed = NumberSet()
     /// The closed chunks, except those closed because the array was stopped.
     private(set) var finished = NumberSet()
-    /// The chunks that are closed or have a row.
+    /// The chunks that are closed or have a record in the task table.
     private(set) var begun = NumberSet()
     /// The closed chunks that ran, and whose result is on this node.
     private(set) var readable = NumberSet()
     /// The finished chunks whose result is not on this node.
     package private(set) var unreadable = NumberSet()
-    /// The unclosed chunks that have a row and are queued again.
+    /// The unclosed chunks that were claimed before and are queued again.
     private(set) var requeued = NumberSet()
     private var claimed = NumberSet()
     private var running = NumberSet()
@@ -36,11 +36,11 @@ package struct ArrayProgress: Sendable {
     private var failures: [Int: Failure] = [:]
     private(set) var failedMemberCount = 0
     private(set) var lostMemberCount = 0
-    /// The failed chunks whose member was canceled individually.
+    /// The chunks that count as failed because their array member was canceled individually.
     private(set) var canceled = NumberSet()
     /// The array members that count as individually canceled, as listed in the array's close.
     private var finalCancels: FinalCancels?
-    /// A lower bound on the number of failed or lost members.
+    /// A lower bound on the number of failed or lost array members.
     private(set) var certainFailureCount = 0
     /// Only chunks numbered below this may start, so at most `parallelMax` are unfinished.
     private(set) var gateEnd: Int
@@ -64,7 +64,7 @@ package struct ArrayProgress: Sendable {
         return count(min(chunks.lowerBound, start)..<start, as: end) || isNew
     }
 
-    /// Marks the array members that the array's close lists as canceled, and undoes late cancels.
+    /// Marks the array members in `cancels` as canceled, and undoes cancels that came too late.
     mutating func settle(_ cancels: FinalCancels) {
         guard finalCancels == nil else { return }
         for number in failed.ranges.joined() where cancels.excludes(number) {
@@ -125,7 +125,7 @@ package struct ArrayProgress: Sendable {
         let first = number * ResultPage.chunkCount
         let chunks = (first..<first + ResultPage.chunkCount).clamped(to: 0..<spec.chunkCount)
         let news = readable.gaps(in: chunks).joined().filter { page.contains($0 - first) }
-        // Skip decoding if all new entries are known successes, as in most pages.
+        // Skip decoding if all new results are of chunks known to have succeeded, as is usual.
         if news.allSatisfy({ finished.contains($0) && !failed.contains($0) }) {
             for chunk in news { markReadable(chunk) }
         } else {
@@ -152,13 +152,13 @@ package struct ArrayProgress: Sendable {
 
     /// Whether no chunk runs or can ever start, on any node.
     ///
-    /// Either all chunks are closed, or `parallelMax` stopped ones keep all others from starting.
+    /// Either all chunks are closed, or stopped chunks fill all `parallelMax` slots for good.
     var hasEnded: Bool { closed.firstMissing(from: 0) >= gateEnd }
 
     /// Whether a chunk was closed because the array was stopped.
     var hasStoppedChunks: Bool { closed.count > finished.count }
 
-    /// The canceled members to list in the array's close, if only chunks below `end` could start.
+    /// The canceled array members to list in the array's outcome; chunks from `end` on never start.
     func cancels(from end: Int) -> FinalCancels {
         // Chunks beyond `end` can have run only if the results of earlier ones were lost.
         let lastRun = finished.parts(of: end..<spec.chunkCount).joined().last {
@@ -194,7 +194,7 @@ package struct ArrayProgress: Sendable {
         return members
     }
 
-    /// Visits every member once, in runs of positions with one state; the runs are not sorted.
+    /// Visits every array member once, in unsorted ranges of positions that share a state.
     func forEachRun(rest: TaskState, _ add: (Range<Int>, TaskState) -> Void) {
         for chunks in finished.ranges.flatMap(failed.gaps) { add(positions(of: chunks), .complete) }
         for chunks in closed.ranges.flatMap(finished.gaps) { add(positions(of: chunks), .canceled) }
@@ -266,7 +266,7 @@ package struct ArrayProgress: Sendable {
         if failure == nil { failed.remove(number) } else { failed.insert(number) }
     }
 
-    /// Advances `gateEnd` past `count` more unfinished chunks.
+    /// Lets `count` more unfinished chunks start, by moving `gateEnd` past them.
     private mutating func advanceGate(by count: Int) {
         var left = count
         while left > 0, gateEnd < spec.chunkCount {

@@ -11,7 +11,7 @@ package struct ArrayReport {
         self.array = array
     }
 
-    /// The counts of members, and why the array was stopped.
+    /// The number of array members in each state, and why the array was stopped.
     package var status: ArrayStatus {
         ArrayStatus(counts: array.progress.counts(rest: restState), stopReason: array.stopReason)
     }
@@ -24,7 +24,7 @@ package struct ArrayReport {
         array.progress.readable.ranges.map(ClosedRange.init)
     }
 
-    /// The first chunk from this one on that is closed or has a row.
+    /// The first chunk from `number` on that is closed or has a record in the task table.
     package func firstBegunChunk(from number: Int) -> Int? {
         array.progress.begun.first(from: number)
     }
@@ -34,7 +34,7 @@ package struct ArrayReport {
         array.progress.members(in: states, rest: restState)
     }
 
-    /// The state of every member.
+    /// The state of every array member.
     package var memberStates: MemberStates {
         MemberStates(progress: array.progress, rest: restState)
     }
@@ -80,10 +80,10 @@ package struct ArrayReport {
 
 /// All that one node knows about the progress of an array.
 package struct ArrayStatus: Hashable, Sendable {
-    /// How many members are in each state; they add up to the array's size.
+    /// How many array members are in each state; the counts add up to the array's size.
     ///
-    /// A chunk that a node holds counts as one running member, and its others as queued.
+    /// In a chunk that a node holds, one member counts as running and the rest as queued.
     package var counts: [TaskState: Int]
-    /// Why no more chunks start, if the array was stopped before its last one.
+    /// Why no more chunks start, if the array was stopped before its last chunk.
     package var stopReason: String?
 }

@@ -2,16 +2,16 @@ import Lock
 import Model
 import Table
 
-/// What an array needs to know about its node for one step.
+/// The node's state that is needed to decide what to do next for an array.
 struct ArrayContext {
     let now: Instant
     /// How many nodes precede this one in the array's `CandidateRing`.
     let place: Int
-    /// This node's stealing rank for the array, from 0; it grows with the logarithm of `place`.
+    /// This node's stealing rank for the array, from 0; logarithmic in its ring position.
     let rank: Int
     /// How many chunks the array may have on offer.
     let windowCount: Int
-    /// Whether table and lock have room for chunks that have no row yet.
+    /// Whether the task table and the lock have space for more chunks' records.
     let mayBegin: Bool
     /// Whether the table and the lock have room for more closes.
     let mayClose: Bool
@@ -23,22 +23,22 @@ struct ArrayContext {
     var soon: Instant { now + TaskArrays.stepInterval }
 }
 
-/// What one step of an array asks of its node; chunks are named by their numbers.
+/// What the node must do after advancing an array once; chunks are identified by number.
 struct ArrayStep {
     /// The chunks to withdraw from the stealer.
     var withdrawn: [Int] = []
     var offered: [ChunkWindow.Offer] = []
-    /// How long the array has had chunks on offer, net; it shortens the delay for missing data.
+    /// The array's time with chunks on offer, minus its time without; shortens the `DataDelay`.
     var backlogTime = Duration.zero
-    /// Chunks with a row that were held back and may now run.
+    /// The chunks in the task table that were held back and may now run.
     var admitted: [Int] = []
     /// Chunks to close in the lock as stopped.
     var stopped: [Int] = []
     /// Collected chunks whose results will never come.
     var givenUp: [Int] = []
-    /// Whether the `givenUp` chunks count as stopped rather than lost.
+    /// Whether the chunks whose results will never arrive (`givenUp`) count as stopped, not lost.
     var isStopped = false
-    /// Whether to merge closed chunks' rows into the array's summary.
+    /// Whether to fold closed chunks into the array's summary.
     var folds = false
     /// The outcome with which to close the array in the lock.
     var outcome: TaskOutcome?
@@ -47,7 +47,7 @@ struct ArrayStep {
     var waitsToClose = false
     /// Whether the array's state, as clients see it, may have changed.
     var isChanged = false
-    /// When the array needs another step at the latest.
+    /// The latest time at which the array must be processed again.
     private(set) var deadline: Instant?
 
     mutating func wake(at instant: Instant?) { deadline.bringForward(to: instant) }

@@ -17,18 +17,18 @@ struct ChunkWindow: Sendable {
 
     /// How often the range of claimable chunks is sampled; longer than most steal delays.
     private static let markInterval: Duration = .seconds(1)
-    /// If this many chunks still wait for their rows, the table lags, so chunks are offered slowly.
+    /// Offers slow down once the table lacks this many chunks whose claims the lock has answered.
     private static let deferredCountHigh = 128
-    /// While the table lags behind the lock, offers pause once per this many deferred chunks.
+    /// While the table lags behind the lock, offers pause after every this many answered claims.
     private static let pauseEvery = 64
     private static let backlogTimeMax: Duration = .seconds(10)
     private static let pause: Duration = .milliseconds(250)
 
     /// The chunks currently offered to the stealer.
     private(set) var offered = NumberSet()
-    /// Every chunk below this one has begun, or is offered, deferred or returned.
+    /// Every chunk below this number has begun, or is in `offered`, `deferred` or `returned`.
     private var cursor = 0
-    /// Chunks that the lock has replied about, and whose row has yet to arrive.
+    /// The chunks whose claims the lock has answered, but whose records the table still lacks.
     private var deferred = NumberSet()
     /// Chunks to offer again.
     private var returned = NumberSet()
@@ -46,13 +46,13 @@ struct ChunkWindow: Sendable {
 
     // MARK: Events
 
-    /// Removes a chunk that now has a row; returns whether it was on offer.
+    /// Removes a chunk that is now in the task table; returns whether it was on offer.
     mutating func remove(_ number: Int) -> Bool {
         deferred.remove(number)
         return offered.remove(number)
     }
 
-    /// Defers a chunk; it is offered again if no row arrives, as its holder may have crashed.
+    /// Stops offering a chunk; re-offers it if no record arrives, as its holder may have crashed.
     mutating func setAside(_ number: Int, at now: Instant) {
         offered.remove(number)
         guard number < cursor, deferred.insert(number),

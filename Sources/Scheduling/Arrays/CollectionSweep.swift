@@ -3,12 +3,12 @@ package import Lock
 package import Model
 package import Table
 
-/// Decides when the lock's leader scans for stale entries of collected chunks.
+/// Decides when the lock's leader scans for stale lock entries of collected chunks.
 ///
-/// A leader frees an entry when its table drops the row. But a chunk is collected within seconds of
-/// its end, so a lagging leader may learn of the collection without ever having had the row.
+/// The leader frees an entry when its task table drops the chunk's record. But a chunk is collected
+/// within seconds of its end, so a lagging leader may never have had the record.
 package struct CollectionSweep: Sendable {
-    /// The minimum time between scans; each reads the whole lock.
+    /// The minimum time between scans for collected tasks; each reads the lock's whole table.
     private static let interval: Duration = .seconds(10)
 
     private var last: (collected: UInt64, appliedIndex: UInt64, time: Instant)?

@@ -3,11 +3,11 @@ import Messaging
 import Model
 import Table
 
-/// Ends one waiting member of an array, by closing its chunk in the lock.
+/// Cancels one queued array member, by closing its chunk in the lock.
 ///
-/// The lock ignores the close of a chunk that a node holds, so the member either runs or is canceled.
+/// The lock ignores the close of a claimed chunk, so the member never both runs and is canceled.
 struct MemberCancel {
-    /// The chunk, which need not have a row.
+    /// The array member's chunk, which may not be in the task table yet.
     let chunk: TaskRecord
 
     /// Validates the cancel; `failureCount` includes the array's other pending cancels.
@@ -33,7 +33,7 @@ struct MemberCancel {
         self.chunk = chunk
     }
 
-    /// The close request for the lock; `nil` unless the member is queued.
+    /// The close request for the lock; `nil` unless the array member is queued.
     var close: LockEvent? {
         guard chunk.state == .queued else { return nil }
         return .close(chunk.id, nil, .canceledMember, birth: chunk.birth)

@@ -7,16 +7,16 @@ import Table
 /// All chunks need the same data. Once one chunk has timed out waiting for it, this node fails the
 /// others as it claims them, and the array reaches `failuresMax` without a wait for each.
 struct StartFailures: Sendable {
-    /// How long a detected failure stays valid; longer than any chunk's backoff.
+    /// How long to remember that an array's chunks can't start; longer than any chunk's backoff.
     private static let validity = RestartBackoff.delayMax * 3
 
     /// How long a chunk waits for an image or inputs that no node can get.
     private let wait: Duration
     /// When a chunk was last seen to have started, on any node.
     private var lastStart: Instant?
-    /// When a chunk was first seen to lack the image, after `lastStart`.
+    /// When a chunk was first seen to lack its image since any chunk last started.
     ///
-    /// The sum of backoffs may overstate the wait, as a holder with a stale table backs off less.
+    /// The sum of backoffs could overstate this wait: a node with a stale table backs off less.
     private var imageLackedSince: Instant?
     private var finding: (reason: OutcomeReason, until: Instant)?
 
@@ -24,7 +24,9 @@ struct StartFailures: Sendable {
         self.wait = wait
     }
 
-    /// Records a change to a chunk's row; only this node's own attempts are known to be recent.
+    /// Checks a changed chunk record for a start, or for a failure to start.
+    ///
+    /// Only this node's own failed attempts count, since only they are known to be recent.
     mutating func observe(_ row: TaskRecord, node: NodeID, at now: Instant) {
         guard let attempt = row.latestAttempt else { return }
         if attempt.started != nil {

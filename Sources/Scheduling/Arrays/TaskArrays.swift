@@ -13,18 +13,18 @@ package import Table
 package struct TaskArrays: Sendable {
     /// How many arrays may be open before submissions are refused.
     static let openCountMax = 4_096
-    /// The most steps run per event; more follow after `stepInterval`.
+    /// The most array steps (`ArrayStep`) per event; the rest run after `stepInterval`.
     package static let stepsMax = 64
     static let stepInterval: Duration = .milliseconds(1)
-    /// How many chunks an array offers for each reachable node, up to the stealer's own window.
+    /// How many chunks an array offers per reachable node, up to `Stealer.windowCount` in all.
     ///
-    /// This lets nodes pick different chunks, while later tasks wait behind only a few.
+    /// This lets nodes pick different chunks, while later tasks wait behind only a few chunks.
     private static let offersPerNode = 8
     /// The most chunks that all arrays offer together, not counting each array's first.
     static let offersMax = 2_048
-    /// New chunks are not offered once this many closed rows await collection.
+    /// New chunks are not offered once this many closed chunks' records await collection.
     ///
-    /// At twice as many, closing stopped chunks pauses too.
+    /// At twice as many, the closing of stopped chunks pauses too.
     static let spentRowsMax = 16_384
 
     private let node: NodeID
@@ -102,7 +102,7 @@ package struct TaskArrays: Sendable {
         return tracked[chunk.array]?.admits(chunk.number) ?? false
     }
 
-    /// The lock has granted a task; returns its record, or `nil` if it is to be released.
+    /// Handles the lock's grant of a task; returns its record, or `nil` to release the claim.
     mutating func granted(_ task: TaskID, _ table: TaskTable, at now: Instant) -> TaskRecord? {
         guard let record = candidate(task, table) else { return nil }
         // After a forced quorum, the lock may grant a chunk that the table has collected.
@@ -232,7 +232,7 @@ package struct TaskArrays: Sendable {
         (index.offers[task] ?? index.rows[task])?.array ?? task
     }
 
-    /// The chunks of an array that are candidates without a row, in no order.
+    /// An array's chunks that are offered to the stealer but not in the task table yet, unordered.
     func offeredChunks(of array: TaskID) -> [TaskID] {
         index.offers.compactMap { $1.array == array ? $0 : nil }
     }
@@ -336,7 +336,7 @@ package struct TaskArrays: Sendable {
         return wasOffered == true ? [.scheduler(.withdrawn(row.id))] : []
     }
 
-    /// How many chunks an array may offer; at least one, even if others fill `offersMax`.
+    /// How many chunks an array may offer; at least one, even if other arrays use up `offersMax`.
     private func windowCount(of id: TaskID, nodeCount: Int) -> Int {
         let share = Self.offersMax / max(index.offering.count, 1)
         let left = Self.offersMax - index.offers.count + (tracked[id]?.offeredCount ?? 0)

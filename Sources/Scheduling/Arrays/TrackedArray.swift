@@ -3,7 +3,7 @@ import Table
 
 /// One array as a node sees it: its progress, whether it is stopped, and what the node does next.
 package struct TrackedArray: Sendable {
-    /// If a chunk ran for less than this, the next skips the steal delay, which would dominate.
+    /// After a chunk shorter than this, the next one skips the steal delay, which would dominate.
     private static let shortRun: Duration = .seconds(1)
 
     let names: PartNames
@@ -15,11 +15,11 @@ package struct TrackedArray: Sendable {
     private var window = ChunkWindow()
     private var closer: ArrayCloser
     var startFailures: StartFailures
-    /// Chunks with rows that `admits` refused, to be reconsidered when they may start.
+    /// The chunks in the table that were not allowed to start, to be reconsidered once they are.
     private var parked = NumberSet()
     /// Whether a user has canceled the array.
     package private(set) var isCanceled = false
-    /// The array's committed close.
+    /// The array's outcome, once the lock has committed its close.
     package private(set) var outcome: TaskOutcome?
     /// The outcome that fails the array if a task that it depends on was collected too early.
     private var orphanedOutcome: TaskOutcome?
@@ -27,7 +27,7 @@ package struct TrackedArray: Sendable {
     private(set) var isHeldBack = true
     /// The earliest chunk start that this node has seen.
     package private(set) var started: WallTime?
-    /// Whether the wait for results is over, after the last chunk's close.
+    /// Whether this node has stopped waiting for chunks' results after the last chunk was closed.
     private var hasAllResults = false
     private var isChanged = false
 
@@ -86,7 +86,7 @@ package struct TrackedArray: Sendable {
         return window.remove(number)
     }
 
-    /// Forgets a chunk's collected row; this does not imply any result.
+    /// Forgets a chunk's record after its collection, without assuming any result for the chunk.
     mutating func rowRemoved(_ number: Int, at now: Instant) {
         guard !progress.closed.contains(number) else { return }
         progress.setOpenRow(number, to: nil)
@@ -94,7 +94,7 @@ package struct TrackedArray: Sendable {
         isChanged = true
     }
 
-    /// The lock has answered a claim of a chunk without a row.
+    /// Handles the lock's answer to the claim of a chunk that is not in the task table yet.
     mutating func answered(_ number: Int, at now: Instant) { window.setAside(number, at: now) }
 
     /// Applies the verdict on the array's dependencies.
@@ -105,7 +105,7 @@ package struct TrackedArray: Sendable {
         madeProgress(at: now)
     }
 
-    /// Whether a chunk may start; if not, a later step lists it in `admitted` once it may.
+    /// Whether a chunk may start now; a refused one appears in `ArrayStep.admitted` once it may.
     mutating func admits(_ number: Int) -> Bool {
         if mayStartChunks, number < gateEnd { return true }
         if !isStopped { parked.insert(number) }
@@ -159,7 +159,7 @@ package struct TrackedArray: Sendable {
     /// Whether any chunk is still open and has no row.
     var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
 
-    /// Whether the array is open and a chunk has started; canceling a member does not count.
+    /// Whether the array is open and a chunk has started; a canceled array member is not a start.
     package var isRunning: Bool {
         outcome == nil && (started != nil || progress.finished.count > progress.canceled.count)
     }
@@ -169,20 +169,20 @@ package struct TrackedArray: Sendable {
         progress.hasEnded || wasNeverRunnable || mutation.isOn(.endsArrayOnFlag) && isCanceled
     }
 
-    /// Whether the array's close and all its results are on this node.
+    /// Whether this node has the array's final outcome and all its chunks' results.
     package var hasEnded: Bool {
         outcome != nil && isOver && (hasAllResults || progress.unreadable.isEmpty)
     }
 
-    /// Whether this node starts no more chunks, and closes them instead.
+    /// Whether this node closes the array's remaining chunks instead of starting them.
     ///
-    /// Any stopped chunk stops the array, as its cancel flag may be lost with the node that set it.
+    /// Any stopped chunk stops the array, whose cancel flag may be lost with the node that set it.
     var isStopped: Bool {
         isCanceled || hasTooManyFailures || orphanedOutcome != nil || outcome != nil
             || progress.hasStoppedChunks && !mutation.isOn(.countsStoppedChunks)
     }
 
-    /// Why no more chunks start, if the array was stopped before its last one.
+    /// Why no more chunks start, if the array was stopped before its last chunk.
     package var stopReason: String? {
         if wasNeverRunnable { return outcome?.reason.message }
         guard isStopped, progress.finished.count < progress.spec.chunkCount else { return nil }
@@ -213,9 +213,9 @@ package struct TrackedArray: Sendable {
         progress.certainFailureCount >= progress.spec.failuresMax
     }
 
-    /// Whether the array was closed for a dependency that can never be met.
+    /// Whether the array was closed because a dependency can never be met.
     ///
-    /// It needs no closes of chunks, since no node can have started one.
+    /// Its chunks then need not be closed, since no node can have started one.
     private var wasNeverRunnable: Bool { outcome?.isOfUnrunnableArray ?? false }
 
     /// The outcome of an array that is over.
@@ -235,10 +235,10 @@ package struct TrackedArray: Sendable {
         return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: OutcomeReason(reason))
     }
 
-    /// Looks for the reason why another node stopped chunks; returns whether to close the array.
+    /// Finds out why another node stopped the array's chunks; returns whether to close the array.
     ///
-    /// That node may have seen a parent collected too early, which must fail the array. So wait for
-    /// that update, rather than close the array as canceled.
+    /// That node may have seen a parent task collected too early, which must fail the array. So
+    /// wait for news of the collection, rather than close the array as canceled.
     private mutating func findCause(
         _ context: ArrayContext, _ table: TaskTable, into step: inout ArrayStep
     ) -> Bool {

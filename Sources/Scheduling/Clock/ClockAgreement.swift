@@ -3,7 +3,7 @@ package import Model
 
 /// A component that waits for a time of day.
 package enum ClockUser: CaseIterable, Sendable {
-    /// Tasks with a start time.
+    /// Tasks that wait for their start time.
     case delays
     /// Schedules that wait for their next run.
     case schedules
@@ -13,11 +13,11 @@ package enum ClockUser: CaseIterable, Sendable {
 ///
 /// Each component has one alarm. Peers are polled only while an alarm is set.
 package struct ClockAgreement: Sendable {
-    /// The time between polls while the clocks agree; a reading outlasts two lost polls.
+    /// The time between clock polls while clocks agree; a reading stays valid over two lost polls.
     static let pollInterval: Duration = .seconds(18)
     /// The first poll interval while clocks disagree; it doubles up to `pollInterval`.
     private static let retryMin: Duration = .milliseconds(250)
-    /// Answers with a longer round trip are ignored as too imprecise.
+    /// Clock answers with a longer round trip than this are ignored as too imprecise.
     private static let roundTripMax: Duration = .seconds(3)
     /// How long clocks must differ before a warning, since NTP corrects nodes at different times.
     static let warningDelay: Duration = .seconds(10)
@@ -123,8 +123,8 @@ package struct ClockAgreement: Sendable {
 
     /// The latest time that most clocks have passed; `nil` until they were read after `start`.
     ///
-    /// Older readings may lag: each is dated on arrival, which is late if this node was frozen. One
-    /// taken after `start` shows at least the time of `start`.
+    /// Older readings may lag: each is dated on arrival, which is late if this node was frozen. A
+    /// reading requested after `start` is at least as recent as `start`.
     func reached(since start: Instant, own: WallTime, at now: Instant) -> WallTime? {
         guard let time = reached(own: own, at: now) else { return nil }
         guard !mutation.isOn(.trustsOldClockReadings) else { return time }

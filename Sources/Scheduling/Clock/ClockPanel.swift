@@ -16,7 +16,7 @@ package struct ClockPanel: Equatable, Sendable {
     let hasQuorum: Bool
     /// Whether the cluster has other members, dead ones included.
     let hasOtherMembers: Bool
-    /// Whether the node has just started, and has enough other members to outvote its clock.
+    /// Whether this node has just started, in a cluster with enough peers to outvote its clock.
     ///
     /// Its clock is then least reliable, and unreachable peers are probably just not connected yet.
     package var awaitsPeers = false

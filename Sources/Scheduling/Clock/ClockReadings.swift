@@ -6,9 +6,9 @@ import Model
 /// reading is dated at its arrival, so it never runs ahead of the peer's clock.
 package struct ClockReadings: Sendable {
     enum Verdict: Equatable {
-        /// Most peers' clocks are close to this node's; they and this node's have passed `reached`.
+        /// Most peers' clocks are close to this node's, and these clocks have passed `reached`.
         case agreed(reached: WallTime)
-        /// This node's lead over the median of the disagreeing peers; negative if it is behind.
+        /// This node's clock leads the disagreeing peers' median by this much; negative if it lags.
         case differs(by: Duration, peerCount: Int)
         /// Too few peers have answered.
         case unknown

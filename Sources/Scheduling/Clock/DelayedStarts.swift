@@ -12,10 +12,10 @@ struct DelayedStarts: Sendable {
     private var waiting: Set<TaskID> = []
     /// The waiting tasks by start time; may also contain tasks that have ended.
     private var order = DueHeap<WallTime, TaskID>()
-    /// The open tasks whose time has come.
+    /// The unclosed tasks whose start time has been reached.
     private var released: Set<TaskID> = []
 
-    /// How many entries are kept: at most two for each open task.
+    /// The number of entries in `order` and `released`: at most two for each unclosed task.
     var count: Int { order.count + released.count }
 
     /// Starts or stops tracking a task's start time after its record changed or was collected.
@@ -46,7 +46,7 @@ struct DelayedStarts: Sendable {
         return actions + [.alarm(.delays, order.next)]
     }
 
-    /// The time for which a task still waits; a chunk waits with its array.
+    /// The start time for which a task still waits; a chunk waits for its array's.
     func awaitedTime(of record: TaskRecord) -> WallTime? {
         guard let time = record.spec.notBefore else { return nil }
         return released.contains(record.queueID) ? nil : time

@@ -11,16 +11,16 @@ package struct NodeClock: Sendable {
     /// Whether this node has `FeatureLevel.schedules`.
     private let isCompared: Bool
 
-    /// Takes the first reading.
+    /// Starts the clock from a first reading of the time of day.
     package init(_ wallTime: WallTime, _ configuration: some SchedulingSettings, at now: Instant) {
         wall = WallClock(wallTime, at: now)
         agreement = ClockAgreement(mutation: configuration.mutation)
         isCompared = configuration.features >= .schedules
     }
 
-    /// The latest time that this node's clock and most of its peers' have passed.
+    /// The latest time that this node's clock and most of its peers' have passed; may go backwards.
     ///
-    /// It is `nil` unless they are known to agree, which needs an alarm to be set. It may step back.
+    /// It is `nil` unless the clocks are known to agree; they are compared only if an alarm is set.
     func agreedTime(at now: Instant) -> WallTime? {
         agreement.reached(own: wall.time(at: now), at: now)
     }

@@ -2,10 +2,10 @@ import Lock
 import Model
 import Table
 
-/// The tasks that must end without having run, fed to the lock as fast as it takes them.
+/// The tasks to close without running them, sent to the lock as fast as it accepts them.
 ///
-/// The lock does not report a close that it refuses, so each task is looked at again later. Only
-/// open tasks of the table stay in the queue.
+/// The lock does not report a close that it refuses, so each task is rechecked later. Only tasks
+/// that are in the table and not closed stay in the queue.
 struct CloseQueue: Sendable {
     private struct Entry: Sendable {
         let task: TaskID
@@ -34,7 +34,7 @@ struct CloseQueue: Sendable {
         entries.next.map { $0 <= now || !isTimed(max($0, now + .milliseconds(1)), at: now) } == true
     }
 
-    /// Tasks with the same due time are closed in the order in which they were added.
+    /// Queues a task's close for `due`; tasks due at the same time are closed in insertion order.
     mutating func add(_ task: TaskID, due: Instant) { entries.insert(Entry(task: task), due: due) }
 
     /// Gives the lock up to `room` closes that are due; call it after every event.

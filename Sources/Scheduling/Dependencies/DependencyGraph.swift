@@ -2,14 +2,14 @@ import Execution
 import Model
 import Table
 
-/// Tracks whether each open task or array with dependencies may start.
+/// Tracks whether each unclosed task or array with dependencies may start.
 ///
-/// Only starts and committed outcomes count, so a stale table can delay a task but never start it
-/// wrongly. Each edge is decided once, whatever the number of parents or dependents.
+/// Only parents' starts and committed outcomes count, so a stale table can delay a task but never
+/// start it wrongly. Each dependency is decided once, whatever the number of parents or dependents.
 struct DependencyGraph: Sendable {
     /// What a change of the table has caused.
     struct Changes {
-        /// Tasks with a new verdict, parents before their dependents.
+        /// The tasks whose `DependencyVerdict` changed, parents before their dependents.
         var decided: [TaskID] = []
         /// Parents whose outputs have begun or ceased to be needed.
         var uploadSources: [TaskID] = []
@@ -53,7 +53,7 @@ struct DependencyGraph: Sendable {
 
     private let mutation: NodeMutation?
     private var dependents: [TaskID: Dependent] = [:]
-    /// The undecided edges, by parent and dependent.
+    /// The dependencies that are not yet met or failed, by parent and then by dependent.
     private var edges: [TaskID: [TaskID: Edge]] = [:]
     /// The dependents that take files from each parent.
     private var uploaders: [TaskID: Set<TaskID>] = [:]
@@ -120,7 +120,7 @@ struct DependencyGraph: Sendable {
         }
     }
 
-    /// The ancestor whose end or collection keeps `task` from ever starting.
+    /// The ancestor task whose outcome or collection keeps `task` from ever starting.
     func cause(of task: TaskID) -> TaskID? {
         switch dependents[task]?.state {
         case .never(_, _, let origin), .parentCollected(let origin): origin
@@ -266,7 +266,7 @@ struct DependencyGraph: Sendable {
         }
     }
 
-    /// Cancels tasks that need the success of a parent that can never run, before it is closed.
+    /// Cancels tasks that need an unrunnable parent to succeed, without awaiting its close.
     private mutating func cancelDescendants(_ changes: inout Changes) {
         var next = 0
         while next < changes.decided.count {

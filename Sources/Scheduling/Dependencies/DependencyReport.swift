@@ -13,7 +13,7 @@ package struct DependencyReport {
     let table: TaskTable
     /// Why the task's schedule holds it back, if it does.
     let scheduleObstacle: String?
-    /// Why this node starts no timed tasks, if its clock is known to differ from others.
+    /// How this node's clock differs from its peers', if that stops it from starting timed tasks.
     let clockProblem: String?
     /// This node's time of day; `nil` to omit the remaining time from the report.
     let wallTime: WallTime?

@@ -21,10 +21,10 @@ enum DependencyVerdict: Hashable, Sendable {
 }
 
 extension TaskOutcome {
-    /// Whether an unmet dependency canceled the array; only such a cancel has a reason text.
+    /// Whether an unmet dependency canceled the array; no other cancel has a reason text.
     var isOfUnrunnableArray: Bool { kind == .canceled && reason.hasText }
 
-    /// The outcome of a task whose parent's outcome does not meet the dependency.
+    /// The outcome that cancels a task because its parent's outcome does not meet the dependency.
     init(parent: TaskID, endedAs kind: Kind) {
         let end =
             switch kind {

@@ -11,7 +11,7 @@ struct ParentProgress {
         guard let array = parent.spec.array, parent.outcome == nil else {
             return Self.hasStarted(parent)
         }
-        // Check from the end: chunks start in order, so the last is most likely unstarted.
+        // Check from the end: chunks start in order, so the last is least likely to have started.
         var end = array.chunkCount
         for run in parent.summary.runs.reversed() {
             guard haveStarted(run.chunks.upperBound + 1..<end) else { return false }
@@ -20,7 +20,7 @@ struct ParentProgress {
         return haveStarted(0..<end)
     }
 
-    /// Whether it is known which array members succeeded; the close may precede the summary.
+    /// Whether it is known which array members succeeded; the array's outcome may arrive earlier.
     var areEndsKnown: Bool {
         guard let outcome = parent.outcome else { return false }
         guard let array = parent.spec.array, outcome.kind != .complete, !outcome.isOfUnrunnableArray
@@ -30,7 +30,7 @@ struct ParentProgress {
         return progress.hasEnded
     }
 
-    /// Whether the parent's array member `index` succeeded; without one, whether the parent did.
+    /// Whether the parent's array member `index` succeeded; true if the whole parent succeeded.
     func hasSucceeded(member index: UInt32) -> Bool {
         guard parent.outcome?.kind != .complete else { return true }
         guard let array = parent.spec.array, let position = array.indices.position(of: index) else {
@@ -51,7 +51,7 @@ struct ParentProgress {
 }
 
 extension TaskSpec {
-    /// The outcome that cancels a chunk if its counterpart in a parent array did not succeed.
+    /// The outcome that cancels a chunk if a parent array's member of equal index did not succeed.
     func unmetMemberCondition(_ table: TaskTable) -> TaskOutcome? {
         for dependency in dependencies where dependency.condition == .member {
             guard let index = chunk?.indices.first else { return nil }

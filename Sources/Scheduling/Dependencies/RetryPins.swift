@@ -1,16 +1,16 @@
 import Model
 import Table
 
-/// Pins an array's outputs while a retry of it is open, or an open task needs that retry's files.
+/// Keeps an array's outputs while a retry of it is unfinished, or a task needs the retry's files.
 struct RetryPins: Sendable {
-    /// For each pinning retry, the earlier arrays that it continues.
+    /// For each retry of an array, the earlier arrays that it keeps from being collected.
     private var retried: [TaskID: [TaskID]] = [:]
-    /// How many retries pin each array.
+    /// For each array, how many of its retries keep it from being collected.
     private var counts: [TaskID: Int] = [:]
 
-    /// Updates the pins after a change of a record, or of whether its outputs are needed.
+    /// Updates which earlier arrays a retry keeps from collection, after its state has changed.
     ///
-    /// - Returns: The arrays whose pins may have changed.
+    /// - Returns: The arrays that may have been pinned or unpinned.
     mutating func update(_ task: TaskID, _ record: TaskRecord?, areOutputsNeeded: Bool) -> [TaskID]
     {
         var wanted: [TaskID] = []

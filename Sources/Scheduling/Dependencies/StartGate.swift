@@ -31,8 +31,8 @@ package struct StartGate: Sendable {
     private static let closeWaitMax: Duration = .seconds(120)
     /// The extra delay before closing a dependent of a collected parent.
     ///
-    /// The dependent may be closed already, since anti-entropy sends collections before records. If
-    /// its close arrives after this delay, the lock's reply contains it.
+    /// Another node may have closed the dependent already: anti-entropy sends collections before
+    /// records. If that news arrives too late, the lock replies with the earlier close.
     static let collectedWait: Duration = .seconds(5)
     /// How often to check whether parents that this node never had were collected.
     private static let unknownInterval: Duration = .seconds(1)
@@ -44,7 +44,7 @@ package struct StartGate: Sendable {
     private var graph: DependencyGraph
     private var retries = RetryPins()
     private var closes = CloseQueue()
-    /// The bulk cancels for which this node holds its claims back.
+    /// The bulk cancels whose tasks this node must not claim for now.
     package private(set) var holds = CancelHolds()
     private(set) var delays = DelayedStarts()
     private var isCheckScheduled = false
@@ -195,8 +195,8 @@ package struct StartGate: Sendable {
         }
         for task in changes.decided {
             if let cause = graph.cause(of: task) {
-                // Order nodes by the ancestor `cause`, so that one node closes all its descendants,
-                // in full batches.
+                // Stagger nodes by the ring of `cause`, the ancestor at fault, so that one node
+                // closes all its descendants, in full batches.
                 var wait = min(StartGate.closeWait * ring.place(for: cause), StartGate.closeWaitMax)
                 if table.record(cause) == nil { wait += StartGate.collectedWait }
                 closes.add(task, due: now + wait)
@@ -218,7 +218,7 @@ package struct StartGate: Sendable {
         let verdict = graph.verdict(of: record.id)
         var outcome = verdict.outcome
         if record.spec.array != nil {
-            // Close an array here only if no chunk can have started; else its chunks are stopped.
+            // Close an array only if no chunk can have started; otherwise `ArrayCloser` stops it.
             guard case .never = verdict else { return .forget }
         } else if !record.kind.standsForItself {
             outcome = RankCloser.outcome
@@ -226,7 +226,7 @@ package struct StartGate: Sendable {
             outcome = TaskOutcome(kind: .canceled)
         }
         guard let outcome else { return .forget }
-        // Wait if the task has a reported end, or a reachable holder that will report one.
+        // Wait if the task has a reported outcome, or a reachable holder that will report one.
         if record.state != .queued, let holder = record.latestAttempt?.node,
             record.state.isTerminal || holder == membership.id || membership.isReachable(holder)
         {
@@ -237,7 +237,7 @@ package struct StartGate: Sendable {
 }
 
 extension TaskTable {
-    /// Makes the scheduler reconsider a task and, for an array, its chunks with open rows.
+    /// Makes the scheduler reconsider a task and, for an array, its unclosed chunks in the table.
     func reconsiderWithChunks(_ task: TaskID) -> [Action] {
         [.reconsider(task)]
             + chunkRows(of: task).filter { $0.outcome == nil }.map { .reconsider($0.id) }

@@ -45,7 +45,9 @@ extension TaskSpec {
                 + "--chunk 1; use --after to wait for all of it")
     }
 
-    /// Refuses `--upload-from` a retry of an array if older nodes would omit earlier tries' files.
+    /// Refuses an `--upload-from` parent that retries an array, while any node is older than 0.3.0.
+    ///
+    /// Those nodes would omit the files of the array's earlier tries.
     func checkRetriedParents(_ table: TaskTable, _ features: FeatureGate) throws(Refusal) {
         guard !features.isOpen(.release3) else { return }
         for dependency in dependencies where dependency.upload != nil {

@@ -19,7 +19,7 @@ package struct LimitLedger: Sendable {
         var basis: Basis
     }
 
-    /// How long a claim known only from a lock denial is counted while its row is missing.
+    /// How long a claim known only from a lock denial counts while the table lacks its attempt.
     static let rowWait: Duration = .seconds(2)
 
     private let node: NodeID
@@ -42,7 +42,7 @@ package struct LimitLedger: Sendable {
 
     // MARK: Events
 
-    /// Applies new limits; setting the first limit costs a scan of the table.
+    /// Applies new limits; scans the task table if no limit was set before.
     mutating func adopt(_ limits: LimitTable, _ table: TaskTable) {
         let isNew = limits.isInForce != self.limits.isInForce
         if isNew {
@@ -60,8 +60,8 @@ package struct LimitLedger: Sendable {
 
     /// Updates the usage after a record changed or was collected.
     ///
-    /// The holder stops counting an ended task at once, and other nodes later, by stealing rank.
-    /// Otherwise every idle node would ask for the submitter's next task at once.
+    /// An ended task stops counting at once on its holder, and later on other nodes, staggered by
+    /// stealing rank. Otherwise every idle node would ask for the submitter's next task at once.
     mutating func taskChanged(
         _ task: TaskID, _ record: TaskRecord?, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
@@ -84,7 +84,7 @@ package struct LimitLedger: Sendable {
         return [.timer(.limits(task), due: end)]
     }
 
-    /// Counts a task as held after a lock denial, until the holder's row arrives.
+    /// Counts a task as held when the lock denies it, until the holder's attempt reaches the table.
     package mutating func denied(_ record: TaskRecord, heldAs token: FencingToken, at now: Instant)
         -> [Action]
     {

@@ -9,7 +9,7 @@ package struct LimitReplica: Sendable {
     private var registers: RegisterReplica<LimitTable>
     private var random: SeededGenerator
 
-    /// Restores the limits from disk, skipping undecodable rows, which other nodes have.
+    /// Restores the limits from disk; undecodable rows are skipped, since peers have copies.
     init(node: NodeID, restored: DurableImage, seed: UInt64) {
         let rows = restored[.limits].compactMap { try? LimitTable.Row(decoding: $0.value) }
         registers = RegisterReplica(node: node, LimitTable(), restored: rows)
@@ -18,7 +18,7 @@ package struct LimitReplica: Sendable {
 
     var table: LimitTable { registers.map }
 
-    /// When `offer` is next needed.
+    /// When `offer` must next be called to synchronize the limits with peers.
     package var nextDeadline: Instant? { registers.nextOffer }
 
     /// Makes an admin's change; the client is answered once this node's disk holds it.

@@ -85,7 +85,7 @@ package struct LimitReport {
         return nil
     }
 
-    /// The latest end of a running task: its start plus timeout and grace period.
+    /// The time by which a running task must end: its start plus timeout and grace period.
     private func latestEnd(of task: TaskID) -> WallTime? {
         guard let record = table.record(task), let timeout = record.spec.timeout else { return nil }
         return record.latestAttempt?.started.map { $0 + timeout + record.spec.grace }

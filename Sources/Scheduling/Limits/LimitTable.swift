@@ -3,7 +3,7 @@ import Model
 
 /// The limits of all submitters, and the default; one register for each submitter and kind.
 ///
-/// A limit that was unset keeps its register, so that no late copy brings it back.
+/// An unset limit keeps its register, so that a delayed update cannot restore the limit.
 package struct LimitTable: RegisterMap {
     /// Names one limit; the submitter is empty for the default.
     struct Key: Hashable, Comparable, Sendable {
@@ -23,9 +23,9 @@ package struct LimitTable: RegisterMap {
         var stamp: UInt64
     }
 
-    /// How many registers there may be, unset ones included.
+    /// The most limit registers in the table, including those of limits that were unset.
     static let countMax = 16_384
-    /// The highest stamp.
+    /// The highest version number (`stamp`) that a limit's row may have.
     static let stampMax: UInt64 = 1 << 56
 
     private var registers: [Key: Row] = [:]
@@ -52,7 +52,7 @@ package struct LimitTable: RegisterMap {
         return true
     }
 
-    /// The rows for a change, stamped so that they override the table's current rows.
+    /// The rows that apply a limit change, with versions that override the current rows.
     func rows(for change: LimitChange, at wall: WallTime) throws(Refusal) -> [Row] {
         let submitter = change.submitter ?? ""
         guard change.submitter != "", submitter.utf8.count <= TaskSpec.submitterSizeBytesMax else {

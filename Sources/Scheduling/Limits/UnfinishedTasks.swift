@@ -4,7 +4,7 @@ import Table
 
 /// Counts each submitter's tasks that have neither ended nor been canceled.
 ///
-/// An array counts once per unfinished member. A schedule counts once, and so does each run.
+/// Each unfinished array member counts as one task, as does each schedule and each of its runs.
 struct UnfinishedTasks: Sendable {
     private struct Account {
         var tasks: Set<TaskID> = []

@@ -13,17 +13,17 @@ extension StealPolicy {
 ///
 /// Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (1996).
 struct ChoicesWait: StealRule {
-    /// How many candidates a task has; 1 or more.
+    /// How many candidate nodes a task has; 1 or more.
     var d: UInt32
-    /// The extra wait of nodes that are not among the `d` candidates; 0…10 s.
+    /// The extra steal delay of nodes that are not among a task's `d` candidates; 0…10 s.
     var late: Duration
-    /// The wait's parameters; `late` replaces the rank delay.
+    /// The steal delay's parameters; its `rankDelay` is unused, since `late` replaces it.
     var tuning: StealTuning
 
     var candidates: UInt32? { d }
     var longestWait: Duration { tuning.longestWait }
 
-    /// Zero for the `d` candidates, and `late` for other nodes.
+    /// The shortest steal delay: zero for a task's `d` candidate nodes, and `late` for the others.
     func shortestWait(lag: Double) -> Duration { lag < 1 ? .zero : late }
 
     func wait(

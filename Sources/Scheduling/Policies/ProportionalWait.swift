@@ -25,11 +25,11 @@ extension StealPolicy {
 struct ProportionalWait: StealRule {
     /// How the wait grows.
     enum Shape: Hashable, Sendable {
-        /// In proportion to the load.
+        /// The wait grows in proportion to the load.
         case linear
-        /// With the square of the load: lightly loaded nodes wait almost equally long.
+        /// The wait grows with the square of the load, so it barely differs at light loads.
         case quadratic
-        /// In proportion to the load up to this share, 0…1, and no further.
+        /// The wait grows in proportion to the load up to this fraction, 0…1, and then stays level.
         case capped(at: Double)
 
         func amount(at load: Double) -> Double {
@@ -52,7 +52,7 @@ struct ProportionalWait: StealRule {
     func wait(
         for offer: StealOffer, using generator: inout SeededGenerator
     ) -> Duration {
-        // An idle first candidate need not wait: no node is less loaded or ranked ahead.
+        // A task's first-ranked node need not wait if it is idle: no node is a better choice.
         if offer.lag == 0, offer.taskCount == 0 { return .zero }
         return tuning.wait(
             at: shape.amount(at: offer.load), lag: offer.lag, using: &generator)

@@ -11,11 +11,11 @@ extension StealPolicy {
 ///
 /// Losing a node then costs the fewest tasks, and wrong reservations do not skew placement.
 struct SpreadWait: StealRule {
-    /// The wait's parameters: the wait approaches `slope`, and is half of it at one task per core.
+    /// The steal delay's parameters: it is `slope / 2` at one task per core, and tends to `slope`.
     var tuning: StealTuning
 
     var candidates: UInt32? { tuning.candidates }
-    /// An upper bound that no node's wait reaches.
+    /// An exclusive upper bound on any node's steal delay.
     var longestWait: Duration { tuning.longestWait }
 
     func shortestWait(lag: Double) -> Duration { tuning.rankDelay * lag }

@@ -9,7 +9,7 @@ struct PreemptionRules {
     /// What a submitter holds in the cluster, excluding exited tasks.
     private struct Allocation {
         var resources = Resources.zero
-        /// Whether a claim of the submitter has not started, and so may be waiting for victims.
+        /// Whether one of the submitter's claimed tasks has not started, and so may await victims.
         var isWaiting = false
     }
 
@@ -20,7 +20,7 @@ struct PreemptionRules {
     let stealer: Stealer
     let holders: HolderIndex
     let table: TaskTable
-    /// How long a task must run before it may be preempted for its submitter's dominant share.
+    /// How long a task must run before a submitter with a smaller dominant share may preempt it.
     let runTimeMin: Duration
     let recent: RecentPreemptions
     /// A submitter preempted after this time may not preempt back; see `PreemptionTiming.truce`.
@@ -58,14 +58,14 @@ struct PreemptionRules {
             guard victim.ground == .share, let all = held[victim.key.submitter] else { return true }
             let before = chosen.filter { $0.key.submitter == victim.key.submitter }
                 .reduce(all) { $0.left(after: $1.reserved) }
-            // Don't leave the victim's submitter the smaller share, or it would preempt back.
+            // The victim's submitter would preempt back if left with the smaller share.
             return ownShare < before.dominantShare(of: capacity)
                 && ownShare <= before.left(after: victim.reserved).dominantShare(of: capacity)
                 || mutation.isOn(.preemptsWithoutShares)
         }
     }
 
-    /// Chooses the victims again after the lock's grant: tasks may have ended since the request.
+    /// Chooses the victims again once the claim is granted, as tasks may have ended meanwhile.
     func victims(for request: Preemptor.Request) -> [Victim]? {
         let victims = victims(for: request.waiter, request.key, byShare: request.byShare)
         for victim in victims ?? [] where victim.ground != .keptRoom {
@@ -105,7 +105,9 @@ struct PreemptionRules {
         }
     }
 
-    /// The resources of lower-priority tasks and of those in `key`'s kept room; `nil` if none.
+    /// The resources that tasks of queue `key` could free by preemption; `nil` if none.
+    ///
+    /// They may preempt tasks of lower priority, and tasks started in room kept for that queue.
     func freeable(for key: QueueKey) -> Resources? {
         let lower = running.filter {
             $0.key.priority < key.priority || borrowers[$0.id.task]?.key == key
@@ -113,7 +115,7 @@ struct PreemptionRules {
         return lower.isEmpty ? nil : lower.reduce(.zero) { $0 + $1.freed }
     }
 
-    /// Returns `victim` if `waiter` may stop it, for lower priority or for using its kept room.
+    /// Returns `victim` if `waiter` may preempt it: it has lower priority, or uses `waiter`'s room.
     private func victim(of waiter: StealQueue.Candidate, _ key: QueueKey, _ victim: Victim)
         -> Victim?
     {

@@ -6,9 +6,9 @@ package struct PreemptionTiming: Hashable, Sendable {
     package var priorityWait: Duration = .seconds(2)
     /// How long preemption waits for a peer that seems to have room, but may be unable to use it.
     package var peerWait: Duration = .seconds(30)
-    /// How long a task waits before it may preempt by dominant share.
+    /// How long a task waits before it may preempt submitters with a larger dominant share.
     package var shareWait: Duration = .seconds(60)
-    /// How long a task runs before it may be preempted by dominant share.
+    /// How long a task must run before a submitter with a smaller dominant share may preempt it.
     package var runTimeMin: Duration = .seconds(600)
     /// How long after a preemption at equal priority the victim's submitter may not preempt back.
     package var truce: Duration = .seconds(900)

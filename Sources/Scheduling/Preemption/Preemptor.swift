@@ -13,7 +13,7 @@ struct Preemptor: Sendable {
         /// The queue key of the task that the room was kept for.
         let key: QueueKey
         let resources: Resources
-        /// When the task got the room; tasks that began to wait later cannot reclaim it.
+        /// When the kept room was borrowed; only tasks that were waiting by then can reclaim it.
         let time: Instant
     }
 
@@ -31,7 +31,7 @@ struct Preemptor: Sendable {
     private var request: Request?
     /// The earliest next search for a preemptor, unless room is freed.
     private var nextLook = Instant.zero
-    /// When preemption by share resumes after a denied claim; the pause lets the table catch up.
+    /// When preemption by dominant share resumes; a denied claim pauses it so the table catches up.
     private var sharePauseEnd = Instant.zero
     /// When to search again for a task that may preempt, even if no event occurs.
     private(set) var nextDeadline: Instant?
@@ -85,7 +85,7 @@ struct Preemptor: Sendable {
         return (own, borrowers.removeValue(forKey: task))
     }
 
-    /// Records again that a granted task, which will run here, borrows another task's kept room.
+    /// Restores a granted task's loan of kept room, once it is known that the task will run here.
     mutating func confirm(_ loan: Loan?, to task: TaskID) { borrowers[task] = loan }
 
     /// The lock has not granted a task.
@@ -102,7 +102,9 @@ struct Preemptor: Sendable {
         return nextDeadline == nil
     }
 
-    /// Finds a task to preempt for; `priorityMin` is the highest priority of the tasks that fit.
+    /// Finds a waiting task that may preempt others; it needs a priority of at least `priorityMin`.
+    ///
+    /// `priorityMin` is the highest priority among the tasks that fit without preemption.
     mutating func look(
         _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, hold: RankPlan.Hold?,
         _ arrays: TaskArrays, _ failures: QuickFailures, _ membership: Membership, at now: Instant
@@ -151,14 +153,15 @@ struct Preemptor: Sendable {
 
     // MARK: Waiters
 
-    /// A queue's overdue tasks that may fit by preempting lower priorities, in stealing-rank order.
+    /// A queue's overdue tasks that could fit by preempting lower priorities, by stealing rank.
     private mutating func byPriority(
         _ line: Int, only: TaskID?, _ overdueAfter: Duration, _ rules: PreemptionRules,
         at now: Instant
     ) -> [Request] {
         let (stealer, key) = (rules.stealer, rules.stealer.queue.keys[line])
         guard let freed = rules.freeable(for: key) else { return [] }
-        // Poll: a task may regain its kept room as shares change or time passes, without an event.
+        // Poll: without any event, time or changed shares may let a waiting task preempt the tasks
+        // that borrowed its kept room.
         if borrowers.values.contains(where: { $0.key == key }) {
             nextDeadline.bringForward(to: now + timing.shareInterval)
         }
@@ -179,9 +182,10 @@ struct Preemptor: Sendable {
             .map { Request(waiter: $0.waiter, key: key, byShare: false) }
     }
 
-    /// The submitter's oldest top-priority task, if it has this key and may preempt by share.
+    /// The task with which `key`'s submitter may preempt on the ground of a smaller share, if any.
     ///
-    /// All nodes pick the same task, so the lock lets only one of them preempt for it.
+    /// It is the submitter's oldest top-priority task, and must be in the queue `key`. All nodes
+    /// pick the same task, so the lock lets only one of them preempt for it.
     private mutating func byShare(
         _ key: QueueKey, _ rules: PreemptionRules, _ arrays: TaskArrays, at now: Instant
     ) -> StealQueue.Candidate? {

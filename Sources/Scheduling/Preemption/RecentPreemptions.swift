@@ -28,7 +28,7 @@ struct RecentPreemptions: Sendable {
         stops = stops.filter { $0.value.time > middle }
     }
 
-    /// The submitters that have preempted `key`'s submitter at equal priority after `since`.
+    /// The submitters that have preempted equal-priority tasks of `key`'s submitter after `since`.
     func winners(over key: QueueKey, since: WallTime, _ table: TaskTable) -> Set<String> {
         var winners: Set<String> = []
         for stop in stops.values where stop.time > since && stop.victim.submitter == key.submitter {

@@ -34,7 +34,7 @@ struct VictimChoice {
     /// The node's free capacity once `freed` is released.
     let room: (_ freed: Resources) -> Resources
 
-    /// The victims, or `nil` if too few; `isAllowed` can veto one, given those chosen so far.
+    /// Chooses victims to make room; `nil` if they are too few; `isAllowed` can veto each one.
     func choose(
         from victims: [Victim], isAllowed: (Victim, _ chosen: [Victim]) -> Bool = { _, _ in true }
     ) -> [Victim]? {

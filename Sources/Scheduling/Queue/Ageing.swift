@@ -2,9 +2,9 @@ import Model
 
 /// Measures for how long a submitter, or one of its queues, has been passed over.
 ///
-/// Age is counted in steps since its last claim, so that an old backlog cannot outrank every new
-/// task. A step needs both time and claims by others, since nobody is passed over while long tasks
-/// fill the cluster.
+/// Age is counted in steps since the submitter's or queue's last claim, so that an old backlog
+/// cannot outrank every new task. A step passes only after both some time and some claims by
+/// others, since nobody is passed over while long tasks fill the cluster.
 struct Ageing: Sendable {
     /// One queue of a submitter, or all its queues if `priority` is `nil`.
     private struct Subject: Hashable, Sendable {
@@ -15,19 +15,19 @@ struct Ageing: Sendable {
     /// When the recent ageing steps ended, oldest first.
     private var steps: [Instant] = []
     private var claimsInStep = 0
-    /// When each submitter or queue last had a claim; two generations let old entries be evicted.
+    /// When each submitter or queue last had a claim; old entries expire through `servedEarlier`.
     ///
     /// Without an entry, age counts from the oldest task, so at most one task starts too early.
     private var served: [Subject: Instant] = [:]
     private var servedEarlier: [Subject: Instant] = [:]
 
-    /// The minimum duration of an ageing step, which is worth one level of priority.
+    /// The shortest ageing step: the wait that raises a queued task's priority by one.
     static let stepDuration: Duration = .seconds(60)
     /// The minimum number of claims in the cluster per ageing step.
     static let stepClaimCount = 16
-    /// After this many steps at the top priority, a submitter goes first regardless of its share.
+    /// After this many ageing steps at top priority, a submitter is served first despite its share.
     static let starvationSteps = 30
-    /// Enough steps to rise from the lowest priority past the highest.
+    /// Enough ageing steps to rise from the lowest priority past the highest.
     private static let stepsMax = TaskSpec.priorities.count + starvationSteps
     private static let subjectsMax = 8_192
 
@@ -55,13 +55,13 @@ struct Ageing: Sendable {
     func age(of submitter: String, priority: Int32? = nil, waitingSince since: Instant) -> Int {
         guard steps.count > 1, steps[steps.count - 2] > since else { return 0 }
         let start = max(since, lastClaim(of: submitter, priority: priority) ?? since)
-        // The step in which the wait began is not a whole one.
+        // Subtract one: the ageing step in which the wait began was only partly waited.
         return max(steps.count - steps.partitionPoint { $0 <= start } - 1, 0)
     }
 
     /// A queue's priority after ageing, when the highest waiting priority is `top`.
     ///
-    /// The result is capped at `top`, and exceeds it only after `starvationSteps` more steps.
+    /// The result stops at `top`, and becomes `top + 1` after `starvationSteps` more ageing steps.
     static func level(of priority: Int32, age: Int, top: Int32) -> Int {
         let aged = Int(priority) + age
         let limit = Int(top) + (aged >= Int(top) + starvationSteps ? 1 : 0)

@@ -8,11 +8,11 @@ import Table
 struct Contention: Sendable {
     /// How long other nodes are assumed not to know of a claim: half the policy's rank delay.
     private let span: Duration
-    /// How many claims the cluster makes within `span`.
+    /// How many claims the cluster makes in the time that news of one claim takes to spread.
     private let rivals: Double
     private let nodeCount: Int
     private let firstRankCount: Int
-    /// The time after which every node with room has asked for a claimable task.
+    /// How long it takes until every node with room has asked the lock for a claimable task.
     let overdueAfter: Duration
 
     /// The target number of nodes that skip their steal delay for one task within one `span`.
@@ -32,8 +32,8 @@ struct Contention: Sendable {
 
     /// Whether the node at ring position `place` may claim a task before its steal delay is over.
     ///
-    /// More nodes may as `waited` grows, and fewer as `rivals` or `earlyFraction` grow. If the task
-    /// `displacesLarger` ones, first-rank nodes get time to fit it into their leftover room.
+    /// More nodes qualify as `waited` grows, and fewer as `rivals` or `earlyFraction` grow. If the
+    /// task would displace larger tasks, first-rank nodes get time to fit it into leftover room.
     func admits(place: Int, waited: Duration, earlyFraction: Double, displacesLarger: Bool) -> Bool
     {
         guard place >= firstRankCount, span > .zero else { return true }
@@ -42,9 +42,10 @@ struct Contention: Sendable {
         return Double(place) * rivals * earlyFraction < allowed
     }
 
-    /// A random guess at what unseen claims add to `share`, so nodes break near-ties differently.
+    /// A random estimate of the dominant share that peers' claims in flight add to `share`.
     ///
-    /// It is at most `share`, so a submitter who holds nothing comes first on every node.
+    /// It makes nodes break near-ties differently. It is at most `share`, so a submitter who holds
+    /// nothing comes first on every node.
     func unseenShare(
         beside share: Double, next candidate: StealQueue.Candidate, of capacity: Resources
     ) -> Double {

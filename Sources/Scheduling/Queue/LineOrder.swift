@@ -2,8 +2,8 @@ import Model
 
 /// Decides which queue a node serves next in one pass: by aged priority, then share, then age.
 ///
-/// Submitters compete with their highest priority, and the winner then picks among its own queues.
-/// So using many priorities gains a submitter nothing.
+/// Each submitter competes with its highest priority, and then one of the winner's queues is
+/// picked. So using many priorities gains a submitter nothing.
 struct LineOrder: Sendable {
     /// A queue with a task that fits.
     struct Entry: Sendable {
@@ -17,7 +17,7 @@ struct LineOrder: Sendable {
         /// Whether any node with room would have claimed the oldest fitting task by now.
         let isOverdue: Bool
         fileprivate let account: Int
-        /// The ageing steps in which the submitter's other queues were served instead.
+        /// For how many ageing steps the submitter's other queues were served instead of this one.
         fileprivate var age = 0
     }
 
@@ -26,7 +26,7 @@ struct LineOrder: Sendable {
         /// The submitter's usage, including this pass's claims.
         var usage: HolderIndex.Usage
         var share: Double
-        /// A random guess at what claims not yet seen here add to the submitter's share.
+        /// A random estimate of what peers' claims in flight add to the submitter's dominant share.
         let unseenShare: Double
         /// The submitter's last claim time; breaks ties, as when all shares are zero.
         var lastClaim: Instant
@@ -39,7 +39,7 @@ struct LineOrder: Sendable {
     private let shares: ClusterShares
     /// The `QueueLines.revision` for which the queue indices are valid.
     let revision: UInt64
-    /// The fraction of running tasks whose submitters have no backlog here.
+    /// The fraction of running tasks whose submitters have no backlog in this node's queues.
     private(set) var earlyFraction = 1.0
     /// The queue at which the next pass begins, if this pass left out submitters.
     private(set) var nextStart = 0
@@ -84,7 +84,7 @@ struct LineOrder: Sendable {
 
     // MARK: Changes
 
-    /// Counts a task that the pass has chosen from an entry.
+    /// Adds a task chosen from the queue `entry` to its submitter's usage, and resets their ages.
     mutating func charge(_ resources: Resources, to entry: Entry, at now: Instant) {
         accounts[entry.account].usage.add(resources)
         accounts[entry.account].share =
@@ -111,7 +111,7 @@ struct LineOrder: Sendable {
             if rank(of: entries[index], top) < rank(of: entries[best], top) { best = index }
         }
         let highest = entries[best]
-        // Pick this submitter's longest-waiting queue among those aged up to its top priority.
+        // Of this submitter's queues whose aged priority reaches `highest`'s, pick the oldest.
         let lifted = entries[best...].prefix { $0.account == highest.account }
             .filter { Int($0.priority) + $0.age >= Int(highest.priority) }
         return lifted.max { ($0.age, $0.priority, $1.since) < ($1.age, $1.priority, $0.since) }
@@ -120,12 +120,12 @@ struct LineOrder: Sendable {
     /// A submitter's share, with the claims of this pass.
     func share(of entry: Entry) -> Double { accounts[entry.account].share }
 
-    /// Whether an entry goes before the task for which room is kept.
+    /// Whether the queue `entry` outranks the task for which room is kept.
     func outranks(_ entry: Entry, _ kept: KeptRoom) -> Bool {
         kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
-    /// The aged priority of queue `key`; `nil` unless it would precede `next` if its tasks fit.
+    /// The aged priority of queue `key` if it outranks `next`, ignoring task sizes; else `nil`.
     func level(of key: QueueKey, waitingSince since: Instant, before next: Entry) -> Int? {
         let top = topPriority
         let lineAge = shares.ageing.age(
@@ -142,7 +142,7 @@ struct LineOrder: Sendable {
         return own < (-self.level(of: next), share(of: next), next.since) ? level : nil
     }
 
-    /// The priority, after ageing, of the submitter whose queue `first` is served next.
+    /// The aged priority of the submitter of `first`, the queue that is served next.
     func level(of first: Entry) -> Int {
         let highest = entries.first { $0.account == first.account } ?? first
         return -rank(of: highest, topPriority).0
@@ -178,7 +178,7 @@ struct LineOrder: Sendable {
             let account = entries[begin].account
             let own = entries[begin...].prefix { $0.account == account }.indices
             let submitter = accounts[account].submitter
-            // Age by the top-priority queue, so an old low-priority task can't boost a new one.
+            // Age a submitter by its top-priority queue, so old low-priority tasks don't boost it.
             let age = shares.ageing.age(of: submitter, waitingSince: entries[begin].since)
             accounts[account].age = age
             for index in own.dropFirst() {

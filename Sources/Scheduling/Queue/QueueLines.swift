@@ -105,9 +105,9 @@ struct QueueLines: Sendable {
         queues[line].oldest(fitting: room)
     }
 
-    /// Whether some queue has been claimable since `cutoff`, but has nothing that fits `room`.
+    /// Whether some queue has a task claimable since `cutoff`, but no task that fits `room`.
     ///
-    /// A task that needs a named resource is ignored: nodes that lack it may well be idle.
+    /// A task that needs a named resource is ignored: nodes without the resource may well be idle.
     mutating func hasBlockedLine(since cutoff: Instant, room: Resources, capacity: Resources)
         -> Bool
     {

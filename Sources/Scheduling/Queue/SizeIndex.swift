@@ -6,7 +6,7 @@ import Model
 struct SizeFloor: Equatable, Sendable {
     private var sizes: [Resources] = []
 
-    /// The most sizes kept; further incomparable sizes are merged into the last as a minimum.
+    /// The most task sizes kept; any further size is merged into the last by per-resource minimum.
     static let sizesMax = 8
 
     func mayFit(within room: Resources) -> Bool { sizes.contains { $0.fits(within: room) } }
@@ -31,7 +31,7 @@ struct SizeFloor: Equatable, Sendable {
 
 /// Finds the next block of a queue in which a task may fit, in logarithmic time.
 struct SizeIndex: Sendable {
-    /// A tree of minimum sizes: level 0 has one per block, each higher level one per `fanOut`.
+    /// A tree of minimum task sizes, with one leaf per queue block and `fanOut` children per node.
     private var levels: [[SizeFloor]] = [[SizeFloor()]]
 
     private static let fanOut = 8
@@ -49,7 +49,7 @@ struct SizeIndex: Sendable {
         }
     }
 
-    /// Corrects a block's minimum sizes, which stay too low when tasks leave.
+    /// Corrects a queue block's minimum task sizes, which stay too low when tasks are removed.
     mutating func setFloor(_ floor: SizeFloor, ofBlock block: Int) {
         var (floor, index) = (floor, block)
         for level in levels.indices {

@@ -5,7 +5,7 @@ import Model
 /// They are kept in an append-only array with holes, so adding and removing cost O(1) on average.
 /// Tasks that are postponed or do not fit keep their place, but searches skip them.
 struct StealQueue: Sendable {
-    /// What the node knows about a candidate.
+    /// What this node knows about a task that it could claim.
     struct Candidate: Sendable {
         let task: TaskID
         /// What the task reserves.
@@ -16,13 +16,13 @@ struct StealQueue: Sendable {
         fileprivate(set) var notBefore: Instant
         /// The task's fixed random state, so that recomputing its wait gives the same draws.
         let generator: SeededGenerator
-        /// Whether another node, perhaps an absent one, holds the task.
+        /// Whether another node, perhaps an unreachable one, holds the claim on the task.
         ///
-        /// No room is kept for a held task. It is offered again when it is released.
+        /// No room is kept for a held task. It is offered again when the claim is released.
         fileprivate(set) var isHeld = false
-        /// Whether the task is a chunk from an array's window.
+        /// Whether the task is a chunk that an array's `ChunkWindow` offers.
         ///
-        /// Each node orders chunks slightly differently, so that not all ask for the first.
+        /// Each node orders chunks slightly differently, so that nodes ask for different ones.
         fileprivate(set) var isChunk = false
         /// Whether the task is postponed, and so hidden from searches.
         fileprivate(set) var isBackingOff = false
@@ -35,8 +35,8 @@ struct StealQueue: Sendable {
 
         /// The task's sort key on a node whose stealing rank for it is `lag`.
         ///
-        /// Under a backlog, different nodes prefer different tasks, but no node passes over a
-        /// fitting task for ever.
+        /// Under a backlog, different nodes prefer different tasks, but no node skips for ever a
+        /// task that fits.
         func turn(lag: Double) -> Instant {
             let fraction = isChunk ? Int((lag - lag.rounded(.down)) * 1_000) : 0
             return since + StealQueue.rankAge * Int(lag) + .milliseconds(fraction)
@@ -67,15 +67,15 @@ struct StealQueue: Sendable {
     static let windowCount = 256
     /// How many entries of `order` form a block, which is skipped whole if none can fit.
     static let blockCount = 32
-    /// The age deducted from a task for each step of this node's stealing rank for it.
+    /// How much younger a queued task counts for each stealing rank that this node is behind.
     ///
     /// If rank always outweighed age, a task whose preferred nodes are gone or full would starve.
     static let rankAge: Duration = .seconds(1)
     /// Stale backoff timers are purged only above this count.
     static let backoffsSlack = 4_096
-    /// The most entries scanned in one search for overtaken tasks.
+    /// The most queue entries scanned in one search for tasks that later ones overtook.
     static let placesMax = 16_384
-    /// The most distinct task sizes found in one search for overtaken tasks.
+    /// The most distinct task sizes returned by one search for tasks that later ones overtook.
     static let sizesMax = 16
 
     // MARK: Changes
@@ -154,7 +154,7 @@ struct StealQueue: Sendable {
         sizes.mayFit(within: allowance?.cap(room) ?? room)
     }
 
-    /// The oldest candidate that fits and is not postponed; corrects the index on the way.
+    /// The oldest candidate that fits and is not postponed; also repairs stale `SizeIndex` entries.
     mutating func oldest(fitting room: Resources) -> Candidate? {
         let room = allowance?.cap(room) ?? room
         guard sizes.mayFit(within: room) else { return nil }

@@ -38,7 +38,7 @@ extension Dispatcher {
     /// Whether `planRanks` may have anything to do.
     package var needsPlan: Bool { scheduler.rankTurn.hasWork }
 
-    /// Keeps a multi-node task in the plan while its ranks are claimed; `offer` adds queued tasks.
+    /// Keeps a multi-node task in the plan during its gathering; `offer` handles queued tasks.
     mutating func trackWait(of task: TaskID, _ record: TaskRecord?) {
         guard let record else { return scheduler.set(task, waiting: nil) }
         guard record.needsPlan, record.state != .queued || record.isCancelRequested else { return }

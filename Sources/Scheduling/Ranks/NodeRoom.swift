@@ -14,7 +14,7 @@ struct NodeRoom {
     private let taken: Resources
     /// The single-node task for which the node keeps room.
     var favored: TaskRecord?
-    /// A demand that the node has announced it can't fit, although the table may show room.
+    /// A resource request that the node says it can't fit, although the table may show room.
     var lacks: Resources?
     /// The resources that the plan has assigned on the node so far.
     var dealt = Resources.zero
@@ -54,8 +54,8 @@ struct NodeRoom {
     ) -> RoomForecast? {
         let (others, victims) = (held.filter { $0.listedID != task.id }, victims(of: precedence))
         let isShort = !hasRoom && favored == nil && fits(demand, without: victims.keys)
-        // If the node has less room than the table shows, any of its tasks may exceed its
-        // reservation. If all are victims, an outside program uses the room, perhaps for ever.
+        // With less room than the table shows, any of the node's tasks may be over its reservation.
+        // But if all of them are victims, a non-Magpie program uses the room, perhaps for ever.
         if isShort, others.count == victims.count { return nil }
         return RoomForecast(
             for: demand, among: others, behind: hasRoom ? nil : favored,

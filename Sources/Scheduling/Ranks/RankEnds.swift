@@ -17,7 +17,7 @@ struct RankEnds {
     private var open: String?
     /// The first rank that was stopped.
     private var stopped: String?
-    /// The first rank that was paused when it was stopped, or shortly before.
+    /// The first rank whose container was paused at, or shortly before, the time it was stopped.
     private var paused: String?
     /// Whether a rank has failed, and its node is still storing its outputs.
     private var isFailing = false
@@ -38,7 +38,7 @@ struct RankEnds {
     /// Whether the ranks that still run must stop.
     var isBroken: Bool { loss != nil || stopped != nil || isFailing || !failures.isEmpty }
 
-    /// The earliest failure of another rank, if it came before rank 0's at `own`.
+    /// The earliest failure of a rank other than 0, if it preceded rank 0's failure time `own`.
     ///
     /// Uses the nodes' clocks, since a rank's failure breaks connections before its report arrives.
     func failure(before own: WallTime? = nil) -> RankVerdict? {

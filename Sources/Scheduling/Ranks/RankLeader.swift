@@ -7,14 +7,14 @@ import Table
 ///
 /// All durable state is in the table, so a restarted daemon continues from there.
 struct RankLeader: Sendable {
-    /// How long rank 0 keeps gathering without room, in case another task releases its claims.
+    /// How long rank 0 keeps gathering when other ranks lack room, in case a rival task frees it.
     static let patience: Duration = .milliseconds(500)
     /// How long other nodes have to claim their ranks, on top of their delay for missing data.
     static let claimTime: Duration = .seconds(4)
     /// How often the gathering timeout may double, to allow for a slow cluster.
     static let doublingsMax: UInt8 = 3
 
-    /// How long the first gathering may take.
+    /// How long rank 0 waits for the other ranks' claims in a task's first gathering.
     private let gatherTime: Duration
     private let mutation: NodeMutation?
     private var port: UInt16?
@@ -175,7 +175,7 @@ struct RankLeader: Sendable {
         if ends.isBroken || endsOthers || zero.endCause != nil {
             return [zero.announce(roster, as: .stopping)]
         }
-        // Start other ranks only once rank 0 runs, as a daemon restart would kill it until then.
+        // Start the other ranks only once rank 0 runs; until then, a daemon restart kills rank 0.
         guard roster.stage == .placed, zero.phase == .running || exit != nil, isLeaseHeld
         else { return [] }
         roster.overdueCount = 0
@@ -204,7 +204,7 @@ extension Allocation {
 }
 
 extension AttemptRow {
-    /// The verdict that rank 0's row recorded before a daemon restart, which must not change.
+    /// The `RankVerdict` that rank 0's attempt recorded; a restarted daemon must not change it.
     fileprivate var reportedVerdict: RankVerdict? {
         guard ended != nil else { return nil }
         let isWhole = reason.rankZero != nil

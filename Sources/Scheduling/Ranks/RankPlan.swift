@@ -3,11 +3,11 @@ import Gossip
 package import Model
 import Table
 
-/// The nodes on which multi-node tasks start or get room kept, and this node's part in the plan.
+/// Which nodes start, or keep room for, each multi-node task, and what this node must do.
 package struct RankPlan: Sendable {
-    /// The plan's status of one waiting task.
+    /// The status of one waiting multi-node task in the plan.
     package struct Outlook: Sendable {
-        /// On how many nodes the task has a rank, or room for one.
+        /// How many nodes hold one of the task's ranks, or have room for one.
         package var roomCount = 0
         /// The room that is kept for the task.
         package var reservation: RoomReservation?
@@ -31,7 +31,7 @@ package struct RankPlan: Sendable {
         let turn: Int
         /// The local tasks that may be preempted for the rank; empty if it fits anyway.
         let victims: [TaskID: Preemption.Ground]
-        /// When this node was first offered this kind of rank (0, or another) of the task.
+        /// When this node was first offered a rank of the task; rank 0 is timed separately.
         var since = Instant.zero
 
         var leads: Bool { rank == task }
@@ -45,7 +45,7 @@ package struct RankPlan: Sendable {
             case waiting
             /// Rank 0 is about to be claimed.
             case ready
-            /// The other ranks are being claimed.
+            /// Rank 0 is claimed, and the other ranks are being claimed.
             case gathering
         }
 
@@ -67,7 +67,7 @@ package struct RankPlan: Sendable {
     var hold: Hold?
     /// The smallest task for which this node has no room, although the table shows some.
     var shortOf: TaskID?
-    /// Whether room kept here for a single-node task goes to an earlier multi-node task.
+    /// Whether an earlier multi-node task takes over the room kept here for a single-node task.
     var displacesKeptRoom = false
     /// The planning work: the number of records and task-node pairs examined.
     var cost = 0

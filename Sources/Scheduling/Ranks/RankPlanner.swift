@@ -6,16 +6,17 @@ import Table
 
 /// Makes a `RankPlan`: one pass of EASY backfill over the waiting multi-node tasks.
 ///
-/// Every node makes the same pass over its own table, and does only its own part. Where tables
-/// differ, a claim is missing, and rank 0 releases the others (`Docs/Internals/Decisions/0093`).
+/// Every node plans from its own table, and claims only the ranks assigned to itself. If tables
+/// differ, a rank may stay unclaimed, and rank 0 then releases the claimed ranks
+/// (`Docs/Internals/Decisions/0093`).
 struct RankPlanner {
-    /// What only this node knows about itself.
+    /// The facts about this node that its peers cannot know.
     struct Own {
         /// Whether this node can run a task, once it has room.
         let mayRun: (TaskSpec) -> Bool
         /// This node's real free capacity once `victims` have ended.
         let room: (_ victims: [TaskID: Preemption.Ground]) -> Resources
-        /// The single-node task that this node keeps room for, and when it began to wait.
+        /// The single-node task that this node keeps room for, and when the task began to wait.
         let favored: (record: TaskRecord, since: Instant)?
     }
 
@@ -209,7 +210,7 @@ struct RankPlanner {
         return hold(for: waiter, on: opening.index, isGathering ? .gathering : .ready, until: now)
     }
 
-    /// A node's room for a rank; `nil` if using it would delay a task for which it is kept.
+    /// A node's room for a rank; `nil` if the rank would delay a task for which that room is kept.
     private func unkeptOpening(for waiter: Waiter, on index: Int) -> Opening? {
         guard !nodes[index].ranked.contains(waiter.task.id),
             var found = opening(for: waiter, on: index), isAble(index, waiter.task.spec)
@@ -249,7 +250,7 @@ struct RankPlanner {
             order: (penalty, node.load(with: demand), place(of: index, for: waiter)))
     }
 
-    /// Sets `shortOf` if the table shows room for the task on this node, but there is none.
+    /// Sets `plan.shortOf` to a task that fits this node according to the table, but not in fact.
     private mutating func noteShortage(for waiter: Waiter) {
         guard let index = nodes.indices.first(where: isOwn) else { return }
         let (node, demand) = (nodes[index], demand(of: waiter, on: index))

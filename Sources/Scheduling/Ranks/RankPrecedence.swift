@@ -4,7 +4,7 @@ import Table
 
 /// Decides which tasks precede a waiting multi-node task, and which it may preempt.
 ///
-/// It uses only the table: each node must reach the same verdict on the tasks of all others.
+/// It uses only the table, since all nodes must reach the same verdict on every node's tasks.
 struct RankPrecedence: Sendable {
     private let key: QueueKey
     private let submitted: WallTime
@@ -19,14 +19,16 @@ struct RankPrecedence: Sendable {
     private let now: Instant
     /// The submitters whose equal-priority tasks must not be preempted; `nil` for all.
     var spared: Set<String>?
-    /// Whether the task may preempt by share: no other claim of its submitter waits for room.
+    /// Whether the task may preempt submitters with a larger dominant share.
+    ///
+    /// It may not while another claim of its own submitter waits for room.
     var mayUseShare = false
     /// Since when room is kept for the task; `nil` if none is.
     var keptSince: Instant?
     /// The dominant share of the submitter's running multi-node tasks.
     var wideShare = 0.0
 
-    /// Caps waits, to keep the times from a wrong clock in range.
+    /// The cap on a task's waiting time, so that a wrong clock cannot push times out of range.
     private static let waitMax: Duration = .seconds(365 * 86_400)
 
     init(
@@ -46,7 +48,7 @@ struct RankPrecedence: Sendable {
     /// The task's priority, with ageing.
     var level: Int { level(of: key, since: instant(of: submitted)) }
 
-    /// The sort key among tasks that have room; the least goes first.
+    /// The sort key among multi-node tasks that have room; the lowest starts first.
     var order: (Int, Int32, Double, Instant) {
         (isGathering ? 0 : 1, -key.priority, share, lastClaim(of: key))
     }
@@ -54,7 +56,7 @@ struct RankPrecedence: Sendable {
     /// Whether the single-node task `other`, offered here at `since`, precedes this task.
     func follows(_ other: TaskRecord, since: Instant, countsAgeing: Bool = false) -> Bool {
         let line = QueueKey(other.spec)
-        // A chunk or a retry waits from when it was offered, not from its submission.
+        // Count a chunk's or a retry's wait from when it was offered, not from its submission.
         let isFresh = other.kind.owner == nil && other.spec.chunk == nil && other.attempts.isEmpty
         let since = isFresh ? instant(of: other.submitted) : since
         let priority = countsAgeing ? level(of: line, since: since) : Int(line.priority)
@@ -62,7 +64,7 @@ struct RankPrecedence: Sendable {
             && follows(line, shares.share(of: line.submitter), since, lastClaim(of: line))
     }
 
-    /// Whether a single-node task that already has room kept goes before this task.
+    /// Whether `other`, a single-node task for which room is already kept, outranks this task.
     func follows(favored other: TaskRecord, since: Instant) -> Bool {
         let line = QueueKey(other.spec)
         return follows(other, since: since)
@@ -77,7 +79,7 @@ struct RankPrecedence: Sendable {
             && follows(other.key, other.share, instant(of: other.submitted), last)
     }
 
-    /// The ground on which this task may preempt `victim`, running or queued; else `nil`.
+    /// The reason why this task may preempt `victim`, running or queued; `nil` if it may not.
     func ground(against victim: TaskRecord) -> Preemption.Ground? {
         let line = QueueKey(victim.spec)
         guard victim.spec.isPreemptible, line.priority <= key.priority else { return nil }
@@ -107,8 +109,8 @@ struct RankPrecedence: Sendable {
     {
         if line.priority > level { return true }
         guard line.submitter != key.submitter else { return since < instant(of: submitted) }
-        // Other submitters' shares fall as nodes empty, so by shares alone this task would starve.
-        // So each submitter overtakes it only once, unless its share is under half of `wideShare`.
+        // Other submitters' shares fall as nodes empty for this task, so shares alone would starve
+        // it. Each may overtake it only once, unless their share is under half of `wideShare`.
         let isTheirTurn = theirs <= share && max(since, last) < keptSince ?? now
         return isTheirTurn || 2 * theirs < wideShare
     }

@@ -3,17 +3,17 @@ import Gossip
 import Model
 import Table
 
-/// Keeps this node's `RankPlan` current, and decides when to claim the ranks that it offers.
+/// Keeps this node's `RankPlan` current, and decides when to claim the ranks that the plan offers.
 ///
 /// The `Stealer` queues ranks only to track their delays; it never chooses them.
 struct RankTurn: Sendable {
-    /// The delay before claiming a rank, per node that was assigned the same rank earlier.
+    /// The wait before claiming a rank, for each node to which the plan assigned that rank first.
     static let turnDelay: Duration = .milliseconds(100)
     /// The cap on the sum of `turnDelay` waits.
     static let delayMax: Duration = .seconds(1)
     /// The pause after planning, per unit of `RankPlan.cost`; bounds the planner's CPU use.
     private static let pausePerCost: Duration = .microseconds(10)
-    /// The longest backoff during which room is kept for a task; beyond it, it may never start.
+    /// No room is kept for a task during a longer backoff than this, since it may never start.
     private static let backoffMax: Duration = .seconds(10)
 
     private var queue = RankQueue()

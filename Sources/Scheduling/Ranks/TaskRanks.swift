@@ -3,7 +3,7 @@ import Gossip
 package import Model
 package import Table
 
-/// This node's part in multi-node tasks; routes between the rules in this folder.
+/// This node's work on multi-node tasks; routes events to the other types in `Ranks/`.
 ///
 /// Every rank is claimed in the lock like any task, and ranks communicate only through the table
 /// (`Docs/Internals/Decisions/0085`).
@@ -30,7 +30,7 @@ package struct TaskRanks: Sendable {
 
     // MARK: Events
 
-    /// Requests a step, because a rank's container changed or a deadline passed.
+    /// Schedules a call of `step`, because a rank's container changed or a deadline passed.
     package mutating func wake(at now: Instant) {
         hasWork = true
         nextDeadline.bringForward(to: now + .milliseconds(1))
@@ -60,7 +60,7 @@ package struct TaskRanks: Sendable {
         wake(at: now)
     }
 
-    /// Polls for changes without a record event: membership, and collection of unknown tasks.
+    /// Polls for changes that touch no record: membership, and collection of tasks never seen here.
     package mutating func keepHouse(_ table: TaskTable, at now: Instant) -> [Action] {
         if hasRanks { wake(at: now) }
         return open.keys.filter { table.record($0) == nil }.sorted()

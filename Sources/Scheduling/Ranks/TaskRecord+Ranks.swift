@@ -3,7 +3,7 @@ import Model
 import Table
 
 extension TaskTable {
-    /// A rank's task, if the table has it; any other record is returned unchanged.
+    /// The multi-node task of a rank, if the table has it; other records are returned unchanged.
     func owner(of record: TaskRecord) -> TaskRecord? {
         record.spec.owningTask.map(self.record) ?? record
     }

@@ -54,13 +54,13 @@ struct BulkCancels: Sendable {
     }
 }
 
-/// One bulk cancel: holds the tasks back on all nodes, flags them page by page, and replies.
+/// One bulk cancel: holds its tasks back on all nodes, flags them in batches, and replies.
 private struct BulkCancel: Sendable {
     private enum Phase: Equatable, Sendable {
         /// Waiting for peers to confirm that they will not start the selected tasks.
         case holding
         case flagging(from: TaskID?)
-        /// The cancel flags of queued tasks are replicating to peers that may still start them.
+        /// Waiting for queued tasks' cancel flags to reach peers that might still start the tasks.
         case spreading
         case flaggingDeferred
         case storing
@@ -69,14 +69,14 @@ private struct BulkCancel: Sendable {
         case done
     }
 
-    /// How many records one step looks at.
+    /// How many task records a bulk cancel examines at a time.
     private static let pageSize = 1_024
-    /// How long peers get to confirm a hold; cancel flags get as long to reach those that don't.
+    /// The wait for peers to confirm a cancel hold, then for cancel flags to reach silent peers.
     private static let peerWait: Duration = .seconds(1)
     /// How long a batch of cancel flags waits for the previous batch to reach the disk.
     private static let diskWait: Duration = .milliseconds(100)
     private static let renewalInterval: Duration = .seconds(1)
-    /// How long nodes are asked to hold the tasks back; the scheduler closes any left after that.
+    /// How long nodes hold back a bulk cancel's tasks; the scheduler closes any left after that.
     private static let holdTimeMax: Duration = .seconds(60)
 
     private let selection: CancelSelection
@@ -90,7 +90,7 @@ private struct BulkCancel: Sendable {
     private var due: Instant
     private var nextRenewal: Instant
     private var canceled: [TaskID] = []
-    /// Running tasks, canceled last so that no peer starts a selected task in the room they free.
+    /// Running tasks, canceled last so that no peer fills their room with a task being canceled.
     private var deferred: [TaskID] = []
     private var unstored: [TaskID] = []
     private var isRefused = false

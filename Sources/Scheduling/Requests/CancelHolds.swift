@@ -13,10 +13,10 @@ package struct CancelHolds: Sendable {
     }
 
     private enum Phase: Sendable {
-        /// Held tasks from this ID on may still be in the scheduler's queue.
+        /// The hold is starting; its tasks from this ID on may still be in the scheduler's queue.
         case withdrawing(from: TaskID?)
         case holding
-        /// Held tasks from this ID on have not been offered again.
+        /// The hold has ended; its tasks from this ID on must still be re-offered to the scheduler.
         case releasing(from: TaskID?)
     }
 
@@ -30,16 +30,16 @@ package struct CancelHolds: Sendable {
 
     /// How long a hold lasts after it was last renewed.
     static let lifetime: Duration = .seconds(5)
-    /// How many holds a node keeps.
+    /// The most bulk cancels for which a node holds tasks back at once.
     static let countMax = 256
-    /// How many records one step looks at.
+    /// How many task records are examined at a time.
     private static let pageSize = 2_048
 
     private var holds: [Key: Hold] = [:]
 
     var count: Int { holds.count }
 
-    /// Whether the scheduler's queue may still have held tasks, so that nothing must be claimed.
+    /// Whether claims must pause, as the scheduler's queue may still have a bulk cancel's tasks.
     package var pausesClaims: Bool {
         holds.values.contains { if case .withdrawing = $0.phase { true } else { false } }
     }

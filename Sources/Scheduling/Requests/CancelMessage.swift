@@ -11,7 +11,7 @@ package struct CancelSelection: Equatable, Sendable {
     var lastTask: TaskID
     /// The submitter whose tasks are canceled; `nil` for all.
     ///
-    /// Peers need `FeatureLevel.schedules` for it.
+    /// Only peers with `FeatureLevel.schedules` understand this field.
     var submitter: String?
 
     /// How many names, and how many labels, a filter may have.
@@ -45,9 +45,9 @@ package struct CancelSelection: Equatable, Sendable {
 
 /// A bulk cancel's message between nodes with `FeatureLevel.arrays`; delivery is unreliable.
 enum CancelMessage: Equatable {
-    /// Start none of these tasks for `CancelHolds.lifetime`; repeated while the cancel goes on.
+    /// Asks a peer not to start these tasks for `CancelHolds.lifetime`; repeated during the cancel.
     case hold(CancelSelection)
-    /// The sender holds back the tasks of the cancel with this number.
+    /// Confirms that the sender will not start the tasks of the bulk cancel with this number.
     case held(UInt64)
 }
 

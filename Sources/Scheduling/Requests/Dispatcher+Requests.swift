@@ -64,7 +64,7 @@ extension Dispatcher {
         guard let held = writes.treeCopied(for: id, copies: inputCopies) else { return [] }
         let inputCopies = held.inputCopies ?? 0
         do throws(Refusal) {
-            // The node, the members and the table may all have changed during the wait.
+            // Validate again: anything may have changed while the inputs were copied to peers.
             try checkAdmission(context)
             var submission = try validate(held.spec, as: held.task, ack: held.ack, context)
             guard inputCopies > 0 || submission.isRepeat else { throw Refusal.noSuchTree }
@@ -134,7 +134,7 @@ extension Dispatcher {
     package mutating func changeLimits(
         _ change: LimitChange, for id: RequestID, _ context: AdmissionContext
     ) throws(Refusal) -> [Action] {
-        // Unsetting a limit is allowed even if a member is too old to support limits.
+        // Unsetting a limit is allowed even if some node is too old to support limits.
         if change.settings.values.contains(where: { $0 != .unset }),
             let refusal = context.features.refusal(of: .release3, to: "enforce limits")
         {

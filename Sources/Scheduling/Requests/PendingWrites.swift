@@ -25,7 +25,7 @@ package struct PendingWrites: Sendable {
     /// How many pauses and resumes of one schedule may wait.
     private static let pausesMax = 64
 
-    /// How long a client waits for other nodes' disks.
+    /// How long a reply to a client waits for other nodes to store the change on disk.
     private let ackWait: Duration
     private var submissions: [TaskID: [PendingSubmission]] = [:]
     /// Submissions that are not in the table yet, because their inputs are being copied.
@@ -67,12 +67,12 @@ package struct PendingWrites: Sendable {
         }
     }
 
-    /// Keeps a submission while its inputs are copied; `TreeService` bounds their number.
+    /// Keeps a submission while its inputs are copied to peers; `TreeService` bounds how many wait.
     mutating func hold(_ submission: Submission, for request: RequestID) {
         held[request] = (submission, submission.spec.submittedTrees.count)
     }
 
-    /// Notes how many disks have one input tree; returns the submission after its last tree.
+    /// Notes how many nodes store one input tree; returns the submission once all trees are done.
     mutating func treeCopied(for request: RequestID, copies: Int) -> Submission? {
         guard var (submission, treesLeft) = held.removeValue(forKey: request) else { return nil }
         submission.inputCopies = min(submission.inputCopies ?? copies, copies)
@@ -108,7 +108,7 @@ package struct PendingWrites: Sendable {
         }
         // A leaving node might never replicate the cancel.
         if hasHandedOver { throw .leavingNode }
-        // A repeated cancel also waits for the disk, unless the first is already stored.
+        // A repeated cancel also waits for the disk, unless the earlier cancel is already stored.
         let needsDisk = !record.isCancelRequested || cancels[task] != nil || table.isStoring(task)
         guard record.outcome == nil, needsDisk else {
             return [.reply(request, cancelReply(task, table))]
@@ -185,7 +185,7 @@ package struct PendingWrites: Sendable {
         return (submissions.removeValue(forKey: task) ?? []).map { .refuse($0.request, refusal) }
     }
 
-    /// Answers the clients that wait on a collected task, which every member had stored.
+    /// Answers the clients that wait on a collected task; collection implies all nodes stored it.
     package mutating func collected(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
             $0.reply(task, copies: max(1, $0.copies))
@@ -193,9 +193,9 @@ package struct PendingWrites: Sendable {
         return replies + answerCancels(of: task, table) + answerPauses(of: task, .accepted)
     }
 
-    /// The wait for other disks is over.
+    /// Answers the clients whose wait for other nodes to store a task has timed out.
     ///
-    /// A submission settles for the copies that exist. A cancel that no disk holds is refused.
+    /// A submission is acknowledged with the copies that exist. A cancel on no disk is refused.
     mutating func ackWaitEnded(_ task: TaskID, at now: Instant) -> [Action] {
         let refusals = unstoredCancels.contains(task) ? refuseCancels(of: task) : []
         guard let pending = submissions[task] else { return refusals }
@@ -237,8 +237,8 @@ package struct PendingWrites: Sendable {
 
     /// The reply to a cancel that is stored, or came too late.
     ///
-    /// A cancel is too late once an end is reported, even if the lock has not confirmed it. It is
-    /// still stored, so that a node that has missed the end does not run the task.
+    /// A cancel is too late once an outcome is reported, even if the lock has not confirmed it. The
+    /// cancel is still stored, so that a node that missed the outcome does not run the task.
     private func cancelReply(_ task: TaskID, _ table: TaskTable) -> NodeReply {
         guard let state = table.record(task)?.state, state.isTerminal, state != .canceled else {
             return .accepted

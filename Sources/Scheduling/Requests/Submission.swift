@@ -10,7 +10,7 @@ struct Submission: Sendable {
     /// The spec as it will be stored, with its image name and its parents resolved.
     let spec: TaskSpec
     let ack: AckLevel
-    /// How many disks must hold the task; never more than there are reachable members.
+    /// How many nodes must store the task on disk; at most the number of reachable nodes.
     let copiesWanted: Int
     /// Whether the table has the task already, from an earlier request here or elsewhere.
     let isRepeat: Bool
@@ -28,11 +28,11 @@ struct Submission: Sendable {
         }
         self.task = task
         var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
-        // Keep the first submitter: a retry may use another token, and older nodes record none.
+        // Keep the first submitter: a retry may use another API token, and older nodes record none.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let known { resolved.submittingTask = known.submittingTask }
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
-        // A resubmission must match the stored spec, and older nodes add no sketches to it.
+        // A resubmission must match the stored spec, in which older nodes record no sketches.
         resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
         if let known { resolved.dataHolders = known.dataHolders }
         if let first = known?.schedule {
@@ -63,7 +63,7 @@ struct Submission: Sendable {
         copiesWanted = ack.copies(among: members)
     }
 
-    /// Pins an image name to the image that it means now, or meant at the first submission.
+    /// Resolves the spec's image name to a digest; a resubmission keeps the first digest.
     private static func resolvingImage(
         of spec: TaskSpec, known: TaskSpec?, _ catalog: ImageCatalog
     ) throws(Refusal) -> TaskSpec {
@@ -147,10 +147,10 @@ struct Submission: Sendable {
 package enum AckLevel: Hashable, Sendable {
     /// This many disks, at least 1; fewer if too few nodes respond in `NodeConfiguration.ackWait`.
     case copies(UInt32)
-    /// More than half of the members that have not left.
+    /// More than half of the nodes that have not left the cluster.
     case majority
 
-    /// The number of disks required; never more than there are reachable members.
+    /// How many nodes must store a submission on disk; at most the number of reachable nodes.
     package func copies(among members: [MemberInfo]) -> Int {
         let wanted =
             switch self {

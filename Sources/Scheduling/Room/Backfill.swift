@@ -7,7 +7,7 @@ import Table
 ///
 /// Source: Lifka, "The ANL/IBM SP Scheduling System" (JSSPP 1995).
 struct Backfill {
-    /// On what terms a task gets the room.
+    /// The terms on which a task may use room that is kept for another task.
     enum Terms: Equatable {
         /// The task outranks the task that the room is kept for.
         case comesFirst
@@ -17,11 +17,11 @@ struct Backfill {
         case startsBy(Instant)
     }
 
-    /// The extra time assumed for a task that must fetch data, which its timeout does not cover.
+    /// The time assumed for fetching a task's data, which the task's timeout does not include.
     static let fetchTime: Duration = .seconds(120)
     /// The extra time assumed for a multi-node task to claim its ranks and start them together.
     static let rankTime: Duration = .seconds(10)
-    /// The longest grace period allowed in room kept for ranks, since all ranks would wait for it.
+    /// The longest grace period of a task that may use room kept for ranks; it delays every rank.
     static let graceMax: Duration = .seconds(120)
 
     let kept: KeptRoom
@@ -32,7 +32,7 @@ struct Backfill {
     let table: TaskTable
     let now: Instant
 
-    /// The terms on which a task offered at `since` may use the room; `nil` if it may not.
+    /// The terms on which a task offered at `since` may use kept room; `nil` if it may not.
     func admits(_ record: TaskRecord, since: Instant) -> Terms? {
         if hold?.yields(to: record, since: since) == true { return .comesFirst }
         if givesWay(record) { return .givesWay }
@@ -61,7 +61,7 @@ struct Backfill {
         return shares.share(of: kept.key.submitter) <= shares.share(of: QueueKey(spec).submitter)
     }
 
-    /// Whether a task could start without a fetch.
+    /// Whether this node has a task's data, so that the task could start without a fetch.
     private func hasInputs(for record: TaskRecord) -> Bool {
         guard record.spec.rootfs.imageDigest.map(content.images.complete.contains) != false,
             let parents = try? ParentOutputs(for: record.spec, table, mutation: nil)

@@ -8,12 +8,12 @@ import Table
 /// A backfilled task must not start so late that it delays the task that the room is kept for. A
 /// preemptor need not wait for its victims' grace period once a node has become free.
 struct ClaimReturns: Sendable {
-    /// The most times in a row that a task is moved, since a node may only seem to be free.
+    /// The most times in a row that a claim is released for a peer, which may only seem to be free.
     static let movesMax = 4
 
     /// When each backfilled task must have started.
     private var deadlines: [TaskID: Instant] = [:]
-    /// The claims that could move to a free node; released if they still can at the next review.
+    /// The unstarted claims that a free peer could take; released if still so at the next review.
     private var movable: Set<ContainerID> = []
 
     /// Sets the deadline by which a task in kept room must start.
@@ -24,7 +24,9 @@ struct ClaimReturns: Sendable {
     /// Clears a task's start deadline when it is claimed again.
     mutating func forget(_ task: TaskID) { deadlines[task] = nil }
 
-    /// Releases late and movable claims; call it every few seconds.
+    /// Releases claims that missed their start deadline, or that a free peer could start sooner.
+    ///
+    /// Call it every few seconds.
     mutating func review(
         _ supervisor: ContainerSupervisor, _ keepers: RoomKeepers, _ stealer: Stealer,
         at now: Instant
@@ -53,7 +55,7 @@ struct ClaimReturns: Sendable {
         return keepers.membership.members.contains { member in
             let (held, capacity) = (keepers.holders[member.id].resources, member.metadata.capacity)
             guard member.id != keepers.membership.id else {
-                // `held` already includes this claim.
+                // `held` already includes this claim's resources.
                 return held.fits(within: capacity) && !stealer.isBlockedByOveruse(.zero)
             }
             return (held + record.spec.resources).fits(within: capacity)

@@ -2,8 +2,8 @@ package import Model
 
 /// Room that a node keeps free for a large task, so that smaller ones can't starve it.
 ///
-/// It stays kept until the task starts somewhere. Only tasks that outrank that task may use it, and
-/// those that will be gone in time (`Backfill`).
+/// It stays kept until the large task starts somewhere. Another task may use it only by outranking
+/// the large task, or by ending before the room is needed (`Backfill`).
 package struct KeptRoom: Sendable {
     /// The task that the room is for.
     package var task: TaskID
@@ -16,15 +16,15 @@ package struct KeptRoom: Sendable {
     /// It is never postponed, or a chain of backfilled tasks could extend it for ever.
     var backfillEnd = Instant.distantFuture
 
-    /// The latest start at which a task's timeout ends by `backfillEnd`; `nil` without a timeout.
+    /// The latest start at which a task would time out by `backfillEnd`; `nil` without a timeout.
     func startDeadline(of spec: TaskSpec) -> Instant? {
         spec.timeout.map { backfillEnd - ($0 + spec.grace) }
     }
 
-    /// Whether a task with this priority and submitter share outranks the room's task.
+    /// Whether a task with this priority and dominant share outranks the one the room is kept for.
     ///
-    /// At equal priority it needs less than half the share of that task's submitter. Otherwise two
-    /// submitters could take turns, and the room would never grow.
+    /// At equal priority, `share` must be less than half that of the waiting task's submitter.
+    /// Otherwise two submitters could take turns, and the kept room would never grow.
     func isOutranked(byPriority priority: Int32, share: Double, _ shares: ClusterShares) -> Bool {
         guard Int(priority) == level else { return Int(priority) > level }
         return 2 * share < shares.share(of: key.submitter)
@@ -46,20 +46,20 @@ package struct PassedTask: Hashable, Sendable {
     /// How long an overtaken task waits before a second node also keeps room for it.
     static let firstJoin: Duration = .seconds(120)
 
-    /// How many nodes should keep room: one per task, plus more as the wait grows.
+    /// How many nodes should keep room: one per overtaken task, plus more as the wait grows.
     var keeperCount: Int { count + Self.joinerCount(after: waited) }
 
-    /// The number of extra keepers: one more each time the wait grows fourfold.
+    /// How many extra nodes keep room for a task: one more each time its wait grows fourfold.
     static func joinerCount(after waited: Duration) -> Int {
         sequence(first: firstJoin) { $0 * 4 }.prefix { $0 <= waited }.count
     }
 }
 
 extension PassedTask {
-    /// A queue that would be served first if its tasks fit; only those queued by `cutoff` count.
+    /// A queue that would be served first if its tasks queued by `cutoff` fit on this node.
     private typealias Line = (line: Int, level: Int, since: Instant, cutoff: Instant)
 
-    /// The tasks of this priority or a higher one that do not fit into `room`.
+    /// The queued tasks of at least `priority` that do not fit into `room`.
     static func all(
         in lines: QueueLines, from priority: Int32, lead: Duration, room: Resources, at now: Instant
     ) -> [PassedTask] {
@@ -72,9 +72,9 @@ extension PassedTask {
         return oldest(of: ahead, in: lines, room: room, at: now)
     }
 
-    /// The tasks that do not fit into `room` and that a claim from `next` would overtake.
+    /// The tasks that do not fit into `room` and that a claim from the queue `next` would overtake.
     ///
-    /// These are the older tasks of its submitter and priority, and those of queues ahead of it.
+    /// They are the older tasks in that queue, and the tasks of the queues that outrank it.
     static func all(
         in lines: inout QueueLines, before next: LineOrder.Entry, _ order: LineOrder,
         priorityMin: Int, lead: Duration, room: Resources, capacity: Resources, at now: Instant

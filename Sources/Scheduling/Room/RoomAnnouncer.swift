@@ -2,10 +2,9 @@ import Gossip
 import Messaging
 import Model
 
-/// Gossips which task this node keeps room for, and which task it can't fit although the table
-/// shows room.
+/// Gossips which task this node keeps room for, and which task fits it only according to the table.
 ///
-/// Each announcement is written to every node's disk, so they are rate-limited, more strictly in a
+/// Announcements are written to every node's disk, so they are rate-limited, more strictly in a
 /// larger cluster.
 struct RoomAnnouncer: Sendable {
     private var hasAnnounced = false
@@ -16,7 +15,7 @@ struct RoomAnnouncer: Sendable {
     private static let pauseMin: Duration = .seconds(1)
     private static let pausePerNode: Duration = .milliseconds(50)
 
-    /// Updates this node's metadata if needed and due; for a chunk, `task` is its array.
+    /// Gossips which task or array this node keeps room for, if that changed and an update is due.
     mutating func announce(
         _ task: TaskID?, shortOf: TaskID?, _ membership: Membership, nodeCount: Int, at now: Instant
     ) -> [Action] {

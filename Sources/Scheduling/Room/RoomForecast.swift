@@ -19,17 +19,17 @@ package struct RoomForecast {
 
     /// The estimated wait for room, for comparing nodes.
     let estimate: Duration
-    /// The longest wait for room; `nil` if a task without a timeout is in the way.
+    /// The longest wait for room; `nil` if a task without a timeout must end first.
     package let limit: Duration?
-    /// For how long tasks with a timeout may block the room, even if all others end now.
+    /// How long tasks with a timeout may block the room, even if all tasks without one end now.
     let blockedTime: Duration
-    /// The tasks in the way that have no timeout.
+    /// The tasks without a timeout that must end to make room.
     let untimedTasks: [TaskID]
-    /// How many blocking tasks end at an unknown time: `untimedTasks`, plus any queued task.
+    /// How many tasks block the room for an unknown time: `untimedTasks`, plus any queued ahead.
     let unknownCount: Int
-    /// The time until the last timeout of the blocking tasks that have one.
+    /// The time until the latest timeout among the tasks that must end to make room.
     let timedWait: Duration
-    /// How long other nodes may backfill their kept room while they wait for this node.
+    /// How long other keepers may backfill their kept room until this node has room too.
     ///
     /// It excludes tasks' set-up times, or each backfilled task would extend it.
     let lendingTime: Duration
@@ -41,14 +41,14 @@ package struct RoomForecast {
 
     /// A task without a timeout is assumed to run this much longer, plus an eighth of its age.
     ///
-    /// A node with fewer such tasks thus ranks better, unless they are very old.
+    /// A node with fewer tasks without a timeout thus ranks better, unless those are very old.
     private static let guessMin: Duration = .seconds(600)
-    /// Caps the age-based part of a guess, in case a peer's clock is wrong.
+    /// Caps the age-based part of a task's guessed remaining time, in case a peer's clock is wrong.
     private static let guessMax: Duration = .seconds(30 * 86_400)
 
-    /// Makes a forecast; `nil` if there will never be room, because services hold it.
+    /// Forecasts when a node will have room for `demand`; `nil` if services occupy it for ever.
     ///
-    /// `held` are the node's tasks, and `capacity` its capacity. `queued` starts there first.
+    /// `held` are the node's tasks, and `queued` is a task that will start on the node first.
     init?(
         for demand: Resources, among held: [TaskRecord], behind queued: TaskRecord? = nil,
         capacity: Resources, at now: WallTime, givesWay: (TaskRecord) -> Bool
@@ -76,7 +76,7 @@ package struct RoomForecast {
         }
         guard needed.fits(within: capacity) else { return nil }
         blockers.sort { $0.timeLeft > $1.timeLeft }
-        /// The tasks that must end for `demand` to fit; those that end last stay if possible.
+        /// The tasks that must end for `demand` to fit, preferring those that end soonest.
         func inTheWay(_ blockers: [Blocker]) -> ArraySlice<Blocker> {
             var taken = needed
             return blockers.drop {
@@ -98,6 +98,6 @@ package struct RoomForecast {
 }
 
 extension TaskSpec {
-    /// Whether the task is assumed to run for ever; never true of ranks, even with `.always`.
+    /// Whether the task is assumed to run for ever; never for ranks, even with `--restart always`.
     var isService: Bool { restart == .always && timeout == nil && !isPreemptible && ranks == nil }
 }

@@ -6,10 +6,10 @@ package import Table
 
 /// Decides which nodes keep room for a task that smaller ones overtake.
 ///
-/// Every node works this out alone, from its table and from what the members announce. Current
-/// keepers continue, and other nodes join in the order in which they would have room.
+/// Every node decides alone, from its table and its peers' announcements. Current keepers continue,
+/// and other nodes join in the order in which they would have room.
 package struct RoomKeepers {
-    /// A node's place among those that could keep room; the least goes first.
+    /// The sort key of a node that could keep room for a task; the lowest is preferred.
     private struct Rank: Comparable {
         let forecast: RoomForecast
         let place: Int
@@ -21,7 +21,7 @@ package struct RoomKeepers {
         static func == (left: Rank, right: Rank) -> Bool { left.place == right.place }
     }
 
-    /// The peers that could run a task, by what they keep room for.
+    /// The peers that could run a task, grouped by which task they keep room for.
     private struct Field {
         /// The peers that keep room for this task, or another of the same queue and size.
         var keepers: [Rank] = []
@@ -31,7 +31,7 @@ package struct RoomKeepers {
         var countMax = 0
         /// This node's place among the possible keepers; `nil` if it will never have room.
         var own: Rank?
-        /// Whether this node is known as one of the keepers.
+        /// Whether this node is already known to keep room for the task.
         var isKeeper = false
     }
 
@@ -59,11 +59,11 @@ package struct RoomKeepers {
         let field = field(for: record)
         guard let own = field.own, field.countMax > 0 else { return false }
         let wanted = min(passed.keeperCount, field.countMax)
-        // This node kept room for a similar task that started elsewhere; reuse it if needed.
+        // This node kept room for a similar task that started elsewhere; reuse the room if needed.
         if field.isKeeper { return field.keepers.count { $0 < own } < wanted }
         let surelySooner = field.keepers.count { $0.forecast.limit != nil && $0 < own }
         guard surelySooner < passed.count else { return false }
-        // The first keepers ignore `countMax`: nodes that seem better may be unable to keep room.
+        // With no keeper yet, ignore `countMax`: nodes that seem better may be unable to keep room.
         var open = field.keepers.isEmpty ? passed.keeperCount : wanted - field.keepers.count
         for (member, place) in field.free where open > 0 {
             if let forecast = forecast(for: record, on: member),
@@ -75,14 +75,14 @@ package struct RoomKeepers {
         return open > 0
     }
 
-    /// Whether to go on keeping room: the task can still fit, and this node is in the best `count`.
+    /// Whether to go on keeping room: the task can still fit, and this is a top-`count` keeper.
     func mayStay(for record: TaskRecord, among count: Int) -> Bool {
         let field = field(for: record)
         guard let own = field.own else { return false }
         return field.keepers.count { $0 < own } < min(count, field.countMax)
     }
 
-    /// When a member will have room for a task; `nil` for never.
+    /// When a node will have room for a task; `nil` for never.
     package func forecast(for record: TaskRecord, on member: MemberInfo) -> RoomForecast? {
         let capacity = member.metadata.capacity
         return RoomForecast(
@@ -136,7 +136,7 @@ extension TaskSpec {
 }
 
 extension MemberInfo {
-    /// Whether the member would start a task once it has room, going by what it advertises.
+    /// Whether the node would start a task once it has room, according to its metadata.
     func mayStart(_ spec: TaskSpec) -> Bool {
         state.isInReach && Eligibility.mayRun(spec, on: metadata)
             && NodeTrouble.advertised(by: metadata)?.contains(where: \.stopsWork) != true

@@ -5,7 +5,7 @@ import Table
 /// Starts and stops keeping room on this node, and sets how long backfill may use it.
 struct RoomPlanner: Sendable {
     private var nextCheck = Instant.zero
-    /// How many keepers the task needs; the first check makes any surplus keepers stop.
+    /// How many nodes should keep room for the task; surplus nodes stop at their first check.
     private var wantedCount: Int?
 
     /// How often a node that keeps room checks that it still should.

@@ -1,7 +1,7 @@
 package import Model
 package import Table
 
-/// The nodes that keep room for a multi-node task, and when they will all have it.
+/// The nodes that keep room for a multi-node task, and when all of them will have enough room.
 ///
 /// Every node computes this from the table alone. A keeper is replaced only by a node that will
 /// have room sooner, so replacements cannot prolong the wait for ever.
@@ -11,14 +11,14 @@ package struct RoomReservation: Sendable {
 
     /// For each keeper, when a task that uses its room must have ended.
     package private(set) var backfillEnds: [NodeID: Instant] = [:]
-    /// When timeouts will have freed enough room at the latest, and the last node to get it.
+    /// The time by which timeouts guarantee enough room, and the node that frees its room last.
     package private(set) var promise: (time: WallTime, node: NodeID)?
-    /// The blocking tasks that have no timeout; empty if there is a `promise`.
+    /// The tasks without a timeout that must end to make room; empty if there is a `promise`.
     package private(set) var untimedTasks: [TaskID] = []
-    /// Until when every keeper allows backfill.
+    /// The time until which all the nodes that keep room allow backfill.
     private let lendingEnd: WallTime
 
-    /// Chooses the keepers among at least `count` prospects; ties go to the earlier one.
+    /// Chooses which of at least `count` nodes keep room; on a tie, the one listed first wins.
     init(
         count: Int, among prospects: [Prospect], waited: Duration, wall: WallTime, at now: Instant
     ) {
@@ -29,8 +29,8 @@ package struct RoomReservation: Sendable {
         // `surest` and `soonest` are the same nodes if all tasks have a timeout, or none has.
         let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
         var soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
-        // Prefer `surest` if `soonest` is uncertain only due to queued tasks, whose run time the
-        // estimates omit.
+        // Prefer the nodes in `surest` if those in `soonest` are uncertain only because of queued
+        // tasks, whose run time the estimates omit.
         if soonest.allSatisfy(\.forecast.untimedTasks.isEmpty),
             surest.allSatisfy({ $0.forecast.limit != nil })
         {
@@ -62,7 +62,7 @@ package struct RoomReservation: Sendable {
         lendingEnd = wall + min(lending, lendingMax ?? lending)
     }
 
-    /// The longest timeout with which a task could use the room now; negative if there is none.
+    /// The longest timeout with which a task could backfill the kept room now; negative if none.
     package func timeoutMax(for task: TaskRecord, at wall: WallTime) -> Duration {
         lendingEnd - wall - task.spec.grace - Backfill.setUpTime(onSeveralNodes: task)
     }

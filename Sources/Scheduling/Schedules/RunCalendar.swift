@@ -7,10 +7,10 @@ struct RunCalendar: Equatable, Sendable {
     let names: RunNames
     let expression: CronExpression
     let start: LocalMinute
-    /// The sequence number of run 1.
+    /// The sequence number in the dot of the schedule's first run.
     let first: UInt64
 
-    /// Fails if this version can't read the expression.
+    /// Makes a schedule's calendar; `nil` if this version can't parse its cron expression.
     init?(_ id: TaskID, _ schedule: ScheduleSpec) {
         guard let expression = try? CronExpression(schedule.cron) else { return nil }
         self.init(RunNames(schedule: id), expression, start: schedule.start)
@@ -39,10 +39,10 @@ struct RunCalendar: Equatable, Sendable {
         last < due ? 0 : expression.count(after: due, through: last) + 1
     }
 
-    /// The first run from `sequence` on that later runs must wait for.
+    /// The earliest run from `sequence` on that still holds back the schedule's later runs.
     ///
-    /// Closed, skipped and collected runs don't count, nor do started ones if overlap is allowed.
-    /// None of them can begin a new `RunSkip` that would cover the returned run.
+    /// Closed, skipped and collected runs hold back nothing, nor do started runs if overlap is
+    /// allowed. None of those runs can begin a new `RunSkip` that would cover the returned run.
     func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
         -> UInt64
     {

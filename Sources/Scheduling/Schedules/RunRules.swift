@@ -3,7 +3,7 @@ import Cron
 import Model
 import Table
 
-/// What a node may do with a task that it could claim.
+/// Whether a node may start a schedule's run, must wait, or must skip it.
 enum RunVerdict: Equatable, Sendable {
     /// Treat the run like any other task.
     case start
@@ -53,10 +53,10 @@ struct RunRules {
         return time == nil ? "this node's clock is not known to agree with most others" : nil
     }
 
-    /// The run that later runs must wait for, given the calendar's first unsettled `sequence`.
+    /// The schedule's next run, given the calendar's `firstUnsettled` run `sequence`.
     ///
-    /// Extra runs in an hour that a clock change repeats may come before run `sequence`. Once that
-    /// run has a record they count as over, even on a node with different time zone data.
+    /// When daylight saving repeats an hour, its extra runs may precede run `sequence`. They count
+    /// as over once run `sequence` has a record, even on a node with different time zone data.
     func nextRun(from sequence: UInt64, isOverlapAllowed: Bool) -> PlannedRun? {
         guard let minute = calendar.due(sequence) else { return nil }
         let run = PlannedRun(calendar: calendar, sequence: sequence, minute: minute)
@@ -140,9 +140,9 @@ struct RunRules {
         .skip(RunSkip(why, count: min(count, gap(from: run) ?? count)))
     }
 
-    /// How many runs can be skipped from `run` on, until one that has a record or was collected.
+    /// How many runs can be skipped from `run` on, up to a later run that is recorded or collected.
     ///
-    /// Such a later run exists only if two nodes accepted the schedule, with different starts.
+    /// That later run exists only if two nodes accepted the schedule with different start times.
     private func gap(from run: TaskRecord) -> UInt64? {
         let origin = run.birth.origin
         let recorded = table.runs(of: schedule.id).map(\.birth).filter { $0.origin == origin }

@@ -8,7 +8,7 @@ package struct ScheduleContext {
     let wall: WallTime
     /// The time that most clocks have passed; `nil` while this node's clock disagrees with them.
     let agreedTime: WallTime?
-    /// Why there is no agreed time.
+    /// Why the nodes' clocks do not agree on the time, if they don't.
     let disagreement: String?
     let ring: CandidateRing
     /// Whether the node takes work; one that is leaving writes no runs.

@@ -5,8 +5,8 @@ import Table
 
 /// Turns clients' requests about schedules into submissions and changes of the table.
 ///
-/// Adding and resuming record the current time, so both wait until fresh clock readings agree. A
-/// fast clock would suppress future runs, and a slow one would start past runs.
+/// Adding or resuming a schedule records the current time, so it waits until fresh clock readings
+/// agree. A fast clock would suppress future runs, and a slow one would start past runs.
 struct ScheduleRequests: Sendable {
     enum Plan {
         case submit(TaskSpec, id: TaskID?, ack: AckLevel)
@@ -22,7 +22,7 @@ struct ScheduleRequests: Sendable {
         let since: Instant
     }
 
-    /// How many requests may wait.
+    /// How many schedule requests may wait for the clocks to agree.
     private static let countMax = 1_024
     /// How long a request waits for clock agreement; clocks are only compared on demand.
     private static let clockWait: Duration = .seconds(5)
@@ -33,7 +33,9 @@ struct ScheduleRequests: Sendable {
 
     var isEmpty: Bool { held.isEmpty }
 
-    /// Validates and plans a request; `mayRepeat` if all members support repeated (DST) hours.
+    /// Validates and plans a request about a schedule.
+    ///
+    /// `mayRepeat` is whether all nodes support the hour that repeats when daylight saving ends.
     mutating func plan(
         _ request: ScheduleRequest, _ id: RequestID, _ table: TaskTable,
         _ context: ScheduleContext, mayRepeat: Bool

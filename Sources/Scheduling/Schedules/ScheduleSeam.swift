@@ -30,7 +30,7 @@ package struct ScheduleStatus: Hashable, Sendable {
         package var skip: RunSkip?
     }
 
-    /// The schedule.
+    /// The schedule's ID.
     package var id: TaskID
     /// The schedule's spec, as submitted.
     package var spec: TaskSpec
@@ -46,6 +46,6 @@ package struct ScheduleStatus: Hashable, Sendable {
     package var lastRun: LastRun?
     /// The runs that have not ended, manual ones too, in rising order.
     package var openRuns: [TaskID]
-    /// Why this node starts no run, apart from a pause; `nil` when nothing is in the way.
+    /// Why this node starts none of the schedule's runs, a pause aside; `nil` if it can start them.
     package var obstacle: String?
 }

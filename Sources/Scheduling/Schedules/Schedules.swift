@@ -5,10 +5,10 @@ package import Lock
 package import Model
 package import Table
 
-/// Runs this node's share of all schedules.
+/// Does this node's part of the work for all schedules.
 ///
-/// Events only queue a schedule, and `step` serves the queue. Between due times nothing is queued,
-/// and one alarm of the clock waits for the earliest (`Docs/Internals/Decisions/0053`).
+/// Events only queue a schedule, and `step` processes the queue. Nothing is queued between due
+/// times, and one clock alarm waits for the earliest (`Docs/Internals/Decisions/0053`).
 package struct Schedules: Sendable {
     /// The timers of schedules and time zones.
     package enum Timer: Sendable {
@@ -51,7 +51,7 @@ package struct Schedules: Sendable {
 
     // MARK: Events
 
-    /// Queues a schedule's step after a record changed or was granted.
+    /// Queues a schedule for `step` after its record, or a run's, changed or was granted.
     ///
     /// Grants count because a released claim changes no record, yet the run must be offered again.
     package mutating func changed(_ task: TaskID, _ table: TaskTable) {
@@ -106,7 +106,7 @@ package struct Schedules: Sendable {
         return []
     }
 
-    /// Whether a granted claim may be used, and the outcome if it is only for closing the run.
+    /// Whether a run's granted claim may be used, and the outcome if the run is only to be closed.
     ///
     /// A run is claimed before it is skipped, as only the claim's attempt count proves that it
     /// never started. Otherwise a run that started and lost its node could be closed as skipped.
@@ -142,7 +142,7 @@ package struct Schedules: Sendable {
 
     // MARK: Steps
 
-    /// Whether there is a schedule to serve, or a request that may be able to go on.
+    /// Whether a schedule is queued for `step`, or a request waits for the clocks to agree.
     package var hasWork: Bool { !ready.isEmpty || !requests.isEmpty }
 
     /// When `step` is needed at the latest, apart from timers and the alarm.
@@ -186,7 +186,7 @@ package struct Schedules: Sendable {
 
     // MARK: Queries
 
-    /// What this node may do with a task; `start` for all but a schedule's unclaimed runs.
+    /// Whether a schedule's unclaimed run starts, waits or is skipped; `.start` for other tasks.
     func verdict(
         of record: TaskRecord, _ table: TaskTable, _ context: @autoclosure () -> ScheduleContext
     ) -> RunVerdict {

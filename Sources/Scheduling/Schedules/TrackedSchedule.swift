@@ -3,16 +3,15 @@ import Lock
 import Model
 import Table
 
-/// Advances one schedule: writes its next run's record when due, and closes the schedule once it
-/// has no next run.
+/// Writes one schedule's next run when it is due, and closes the schedule after its last run.
 ///
-/// Any node may do either. The first node in the schedule's ring does it at once, and the others
-/// only if it is still undone a little later.
+/// Any node may do this. The first node in the schedule's candidate ring acts at once, and the
+/// others only if the work is still undone a little later.
 struct TrackedSchedule: Sendable {
-    /// What one step asks of the node.
+    /// The actions and wake-up times that result from advancing a schedule once.
     struct Step {
         var actions: [Action] = []
-        /// When the next step is due by the monotonic clock; `alarm` uses the agreed time of day.
+        /// When to process the schedule next, by the monotonic clock; `alarm` is by time of day.
         var deadline: Instant?
         var alarm: WallTime?
 
@@ -21,13 +20,13 @@ struct TrackedSchedule: Sendable {
         }
     }
 
-    /// How much longer each rank of backup nodes waits to act; ranks double in size.
+    /// The delay before a backup node acts for a schedule, per doubling of its ring position.
     private static let backupDelay: Duration = .seconds(1)
     /// How long a manual run waits if overlap is forbidden, so that nodes see competing runs.
     static let manualRunDelay: Duration = .seconds(2)
 
     let calendar: RunCalendar
-    /// The sequence number of the first run that later runs must wait for.
+    /// The sequence number of the earliest run that still holds back the schedule's later runs.
     private(set) var next: UInt64
     /// The run that needs a record, or the schedule that needs closing, and since when.
     private var needed: (task: TaskID, since: Instant)?
@@ -91,10 +90,10 @@ struct TrackedSchedule: Sendable {
         }
     }
 
-    /// Gives the next run a record once it is due.
+    /// Writes the record of the schedule's next run once that run is due.
     ///
     /// A paused schedule writes nothing; on resume, one skip covers the missed runs. A removed
-    /// schedule writes its next run at once, so that it can be closed before a stale node starts
+    /// schedule writes its next run at once, so the run can be closed before a stale node starts
     /// it.
     private mutating func write(
         _ run: PlannedRun, _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step

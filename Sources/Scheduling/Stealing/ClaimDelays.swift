@@ -14,8 +14,9 @@ struct ClaimDelays {
 
     /// How long other nodes let the responsible node close or release an ended or canceled task.
     private static let closeWait: Duration = .seconds(2)
-    /// How long nodes wait for the lock to expire a dead holder's session before they ask for its
-    /// task; the task's first candidates do not wait.
+    /// How long nodes wait for a dead holder's session to expire before they ask for its task.
+    ///
+    /// The nodes that rank first for the task do not wait.
     private static let expiryWait: Duration = .seconds(30)
     /// How long a node waits for a canceled task to close before it asks again.
     static let cancelRetryInterval: Duration = .seconds(5)
@@ -28,9 +29,9 @@ struct ClaimDelays {
     ) {
         switch denial {
         case .heldBy(let holder, let token, let retryAfter):
-            // If the table shows a held task as queued, the claim's row or its release is in
-            // transit. Retry soon, since a release changes no row. But a task that waits for its
-            // node (such as the original of a duplicated node) may stay held for days.
+            // The lock says held but the table says queued, so the claim or its release is still
+            // replicating. Retry soon, since a release does not change the table. But a task with
+            // `--on-partition wait` may stay held for days, as by a duplicated node's original.
             if let record, record.state == .queued, record.spec.onPartition != .wait {
                 let delay = min(retryAfter, closeDelay(of: task, stealer))
                 return stealer.denied(task, retryAfter: delay, at: now)
@@ -44,13 +45,13 @@ struct ClaimDelays {
         }
     }
 
-    /// Postpones a new candidate.
+    /// Sets how long this node waits before claiming a task that was just offered to its stealer.
     func delay(
         _ record: TaskRecord, onlyCloses: Bool, _ stealer: inout Stealer
     ) {
         let task = record.id
-        // Close this node's own attempt from before a restart at once: the lock gives the task to
-        // others as soon as the old lease is over.
+        // If this node's own attempt ended before a daemon restart, close it without delay: the
+        // lock grants the task to other nodes as soon as the old lease is over.
         let isOwnEnd = record.state.isTerminal && record.latestAttempt?.node == node
         if onlyCloses, !isOwnEnd {
             stealer.postpone(task, until: now + closeDelay(of: task, stealer))
@@ -69,7 +70,7 @@ struct ClaimDelays {
         stealer.postpone(task, until: now + RestartBackoff.delay(before: record))
     }
 
-    /// A canceled task that nobody holds is closed by whichever node comes first.
+    /// The lock request that closes a canceled, unheld task; also sets when to retry the close.
     func closeCanceled(
         _ record: TaskRecord, _ stealer: inout Stealer
     ) -> LockEvent {
@@ -102,9 +103,9 @@ struct ClaimDelays {
         return Self.absenceDelay(atPlace: stealer.ring.place(for: record.id))
     }
 
-    /// The delay between requests for an absent holder's task, by this node's ring position.
+    /// The delay between requests for a task whose holder is unreachable, at ring position `place`.
     ///
-    /// The holder may be absent indefinitely. Later positions wait longer, so the request rate
+    /// The holder may stay away indefinitely. Later positions wait longer, so the request rate
     /// barely grows with the cluster, yet some node with room asks soon.
     static func absenceDelay(atPlace place: Int) -> Duration {
         min(absenceDelayMin * (1 + place), absenceDelayMax)

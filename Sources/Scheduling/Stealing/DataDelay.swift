@@ -32,7 +32,7 @@ struct DataDelay {
         missingBytes = bytes
     }
 
-    /// The delay; zero when nothing large is missing.
+    /// How long to leave the task to nodes with its data; zero when nothing large is missing here.
     func length(atMost limit: Duration) -> Duration {
         Self.fetchTime(of: missingBytes, atMost: limit)
     }

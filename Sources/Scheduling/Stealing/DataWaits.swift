@@ -4,11 +4,11 @@ import Gossip
 package import Model
 import Table
 
-/// Prolongs a `DataDelay` while the nodes with the data can start a task before a fetch would end.
+/// Prolongs a `DataDelay` while a node with a task's data could start it before a fetch would end.
 ///
-/// The forecast uses only the task table. A node has the data if the task's spec lists it, or if it
-/// has run a task with that data. A running task is expected to take the average run time; if it is
-/// overdue, or there is no average, twice its time so far. Source: decision 119.
+/// The forecast uses only the task table. A node has the data if the task's spec lists that node,
+/// or if it has run a task with that data. A running task is expected to take the average run time;
+/// if it is overdue, or there is no average, twice its time so far. Source: decision 119.
 package struct DataWaits: Sendable {
     /// What is known about the tasks that use one tree, or similar versions of it.
     private struct History: Sendable {
@@ -26,7 +26,7 @@ package struct DataWaits: Sendable {
         let end: Instant
         /// Whether the tree does not fit on this node's disk, so any node that has it is better.
         var lacksRoom = false
-        /// Whether the task is no longer held back; an array must not begin a second wait.
+        /// Whether the wait has ended; it stays recorded, so that an array cannot wait twice.
         var isOver = false
     }
 
@@ -35,12 +35,12 @@ package struct DataWaits: Sendable {
 
     private let policy: StealPolicy
     private var histories: [UInt32: History] = [:]
-    /// The waits of tasks, and of arrays for their new chunks.
+    /// Each task's or array's wait for the nodes that have its data.
     private var waits: [TaskID: Wait] = [:]
-    /// When the waits are next renewed.
+    /// When tasks' waits for the nodes that have their data are next reviewed and renewed.
     package private(set) var nextReview: Instant?
 
-    /// How long one renewal holds a task back; a wait that is not renewed ends by itself.
+    /// How long each renewal delays a task whose data is elsewhere; without one, the delay ends.
     static let renewal: Duration = .seconds(2)
     private static let reviewInterval: Duration = .seconds(1)
     /// The most tasks whose delay for missing data is prolonged; others wait only a few seconds.
@@ -51,13 +51,13 @@ package struct DataWaits: Sendable {
 
     init(policy: StealPolicy) { self.policy = policy }
 
-    /// Whether fetching a tree takes longer than a node waits without a forecast.
+    /// Whether fetching a tree takes longer than `StealPolicy.blindDataDelayMax`.
     func isLarge(_ tree: FileTree) -> Bool {
         DataDelay.fetchTime(of: Double(tree.sizeBytes), atMost: policy.dataDelayMax)
             > policy.blindDataDelayMax
     }
 
-    /// Learns where a task runs, and how long it took.
+    /// Records on which node a task runs, and how long it took.
     mutating func observe(_ record: TaskRecord, at now: Instant) {
         guard !record.spec.dataHolders.isEmpty, let attempt = record.latestAttempt,
             let started = attempt.started
@@ -82,7 +82,7 @@ package struct DataWaits: Sendable {
         histories[oldest.key] = nil
     }
 
-    /// Starts leaving a task or array to nodes with its data; only once, and never for ranks.
+    /// Starts a task's or array's one wait for the nodes with its data; not for multi-node tasks.
     mutating func begin(_ task: TaskID, _ spec: TaskSpec, _ delay: DataDelay, at now: Instant) {
         guard let (tree, fetchTime) = delay.largest, !spec.spansNodes, waits[task] == nil,
             waits.count < Self.waitsMax, case let length = min(fetchTime, policy.dataDelayMax),
@@ -104,13 +104,15 @@ package struct DataWaits: Sendable {
         nextReview = nextReview ?? now + Self.reviewInterval
     }
 
-    /// Whether a task or an array is being held back.
+    /// Whether this node is leaving a task or an array to the nodes that have its data.
     func holdsBack(_ task: TaskID) -> Bool { waits[task]?.isOver == false }
 
     /// Forgets a task that has been claimed or has ended.
     mutating func forget(_ task: TaskID) { if !waits.isEmpty { waits[task] = nil } }
 
-    /// Ends the waits that no longer beat a fetch; returns the tasks and arrays to delay further.
+    /// Ends each wait for a node with a task's data if fetching the data is now faster.
+    ///
+    /// The result lists the tasks and arrays that keep waiting.
     mutating func review(
         _ holders: HolderIndex, _ arrays: TaskArrays, _ content: ContentService, _ table: TaskTable,
         _ membership: Membership, wall: WallTime, at now: Instant
@@ -176,7 +178,7 @@ package struct DataWaits: Sendable {
         (spec.uploads + spec.dataTrees).filter(isLarge).map { Self.family(of: $0, in: spec) }
     }
 
-    /// A similarity hash of a tree, which is equal for most versions of it.
+    /// A similarity hash of a tree, which usually stays the same when the tree is edited.
     private static func family(of tree: FileTree, in spec: TaskSpec) -> UInt32 {
         spec.sketches.first { $0.tree == tree.digest }?.samples.first
             ?? tree.digest.bytes.prefix(4).reduce(0) { $0 << 8 | UInt32($1) }

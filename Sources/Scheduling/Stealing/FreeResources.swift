@@ -12,19 +12,20 @@ struct FreeResources: Sendable {
     private(set) var reserved = HolderIndex.Usage()
     /// The driver's latest report of the machine's free memory and disk.
     private(set) var pressure: MachinePressure?
-    /// How many pressure reports have arrived.
+    /// How many reports of the machine's free memory and disk have arrived.
     private(set) var reportCount = 0
-    /// For each recent pressure report, the available memory plus the memory that tasks held.
+    /// For each recent free-memory report, the available memory plus the memory that tasks held.
     private var memoryForTasks: [UInt64] = []
-    /// The bytes reserved since the last pressure report and not yet released.
+    /// The bytes reserved since the last free-memory report and not yet released.
     private var newlyReservedBytes: UInt64 = 0
     /// Until when the node takes no tasks, after failing to create a container.
     private(set) var backoffEnd: Instant?
     /// The backoffs since the node last created a container.
     private var backoffCount = 0
 
-    /// The load added if tasks are unmeasured or outside programs run, so that even one busy core
-    /// delays a claim by more than one stealing rank does.
+    /// The load added while tasks are unmeasured or non-Magpie programs run.
+    ///
+    /// With it, even one busy core delays a claim by more than one stealing rank does.
     private static let loadStep = 0.25
 
     init(capacity: Resources) {
@@ -39,7 +40,7 @@ struct FreeResources: Sendable {
             newlyReservedBytes.addingReportingOverflow(resources.memoryBytes).partialValue
     }
 
-    /// Frees a reservation; `reports` is the `reportCount` at which it was made.
+    /// Frees a reservation, which was made when `reportCount` was `reports`.
     mutating func release(_ resources: Resources, reservedAfter reports: Int) {
         reserved.subtract(resources)
         if reports == reportCount {
@@ -47,11 +48,11 @@ struct FreeResources: Sendable {
         }
     }
 
-    /// Records a pressure report.
+    /// Records the driver's report of the machine's free memory and disk.
     ///
-    /// The minimum of the recent `memoryForTasks` is used, since a new task's memory looks
-    /// available until it is allocated. Reserved but unused memory thus counts only once all recent
-    /// reports include its task.
+    /// A new task's memory looks available until it is allocated, so the minimum of the recent
+    /// `memoryForTasks` is used. A task's unused reservation thus counts only once all recent
+    /// reports include the task.
     mutating func felt(_ pressure: MachinePressure) {
         self.pressure = pressure
         reportCount += 1
@@ -84,14 +85,14 @@ struct FreeResources: Sendable {
     /// The sum, over the node's tasks, of the larger of reservation and measured use.
     var taken: Resources { reserved.resources + overuse.total }
 
-    /// The load that goes into the steal delay of a task.
+    /// The node's load after taking a task with `resources`, as input to the steal delay.
     func load(with resources: Resources, unmeasuredMillis: Int) -> Double {
         guard unmeasuredMillis > 0 else { return (taken + resources).dominantShare(of: capacity) }
         let weight = Resources(cpuMillis: UInt32(clamping: unmeasuredMillis), memoryBytes: 0)
         return min(1, Self.loadStep + (taken + resources + weight).dominantShare(of: capacity))
     }
 
-    /// The share of a full node's steal delay that programs outside Magpie add.
+    /// The load, 0…1, that programs outside Magpie add when this node's steal delay is computed.
     var outsideLoad: Double {
         pressure.map { $0.outsideLoad > 0 ? min(1, Self.loadStep + $0.outsideLoad) : 0 } ?? 0
     }
@@ -99,7 +100,7 @@ struct FreeResources: Sendable {
     func room(freeing freed: Resources = .zero) -> Resources {
         var room = room(beside: taken.left(after: freed))
         guard let pressure else { return room }
-        // Don't add memory released since the last report: its task may never have used it.
+        // Don't add reservations released since the free-memory report: they may have been unused.
         let reported = Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes)
         let available = (reported + freed).memoryBytes
         room.memoryBytes = min(room.memoryBytes, available - min(available, newlyReservedBytes))
@@ -129,7 +130,7 @@ package struct MachinePressure: Hashable, Sendable {
     /// The share of the cores that programs outside Magpie keep busy, from 0 to 1.
     package var outsideLoad = 0.0
 
-    /// Makes a report.
+    /// Makes a report of the machine's free memory and disk.
     package init(memoryAvailableBytes: UInt64, isDiskFull: Bool) {
         self.memoryAvailableBytes = memoryAvailableBytes
         self.isDiskFull = isDiskFull

@@ -43,7 +43,7 @@ package struct HolderIndex: Sendable {
     private var tasksByNode: [NodeID: Set<TaskID>] = [:]
     /// What each submitter's tasks reserve.
     package private(set) var shares = ClusterShares()
-    /// This node's exited tasks, whose rows show the end only once their logs are stored.
+    /// This node's exited tasks, which the table shows as running until their logs are stored.
     private(set) var exited: Set<TaskID> = []
     /// The membership revision for which the cluster's capacity was computed.
     private var membersRevision: UInt64?
@@ -89,7 +89,7 @@ package struct HolderIndex: Sendable {
         if holders[task]?.node == node { exited.insert(task) }
     }
 
-    /// The shares without this node's exited tasks.
+    /// The submitters' shares, not counting this node's tasks whose programs have exited.
     ///
     /// Otherwise a whole-node task would still count against its submitter when the node is free.
     var liveShares: ClusterShares {
@@ -107,7 +107,7 @@ package struct HolderIndex: Sendable {
         shares.capacity = capacity(of: membership)
     }
 
-    /// The cluster's capacity; a member that takes no tasks counts while it still holds some.
+    /// The cluster's capacity; a node that accepts no new tasks counts while it still holds some.
     package func capacity(of membership: Membership) -> Resources {
         membership.members.reduce(.zero) { sum, member in
             let counts = member.state.isInReach && member.metadata.isEligible

@@ -3,7 +3,7 @@ import Model
 /// What a node's running tasks use beyond their reservations, as last measured.
 struct Overuse: Sendable {
     private var amounts: [ContainerID: Resources] = [:]
-    /// The sum over all containers.
+    /// The total that all containers use beyond their reservations.
     private(set) var total = Resources.zero
 
     subscript(container: ContainerID) -> Resources { amounts[container] ?? .zero }
@@ -18,7 +18,7 @@ struct Overuse: Sendable {
         }
     }
 
-    /// Stops counting a container at once, so that its successor need not wait for a measurement.
+    /// Stops counting a container's overuse at once, so the next task need not await a measurement.
     mutating func remove(_ container: ContainerID) {
         guard let amount = amounts.removeValue(forKey: container) else { return }
         total = total.left(after: amount)

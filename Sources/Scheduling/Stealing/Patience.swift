@@ -25,20 +25,20 @@ package struct Patience {
         (self.leaseLength, self.clock) = (lock.leaseLength, clock)
     }
 
-    /// How long to wait for an attempt whose drop would lose this much work.
+    /// How long to wait for a paused attempt, if dropping it would lose `work` of run time.
     package static func length(atStake work: Duration, isLastAttempt: Bool, limit: Duration)
         -> Duration
     {
         isLastAttempt ? limit : min(max(work, .zero), limit)
     }
 
-    /// On the leader, drops claims whose patience is over, unless no other node has room.
+    /// On the lock's leader, drops claims whose patience is over, if another node has room.
     package func drops(
         _ lock: LockNode, _ arrays: TaskArrays, _ holders: HolderIndex, mutation: NodeMutation?,
         at now: Instant
     ) -> [Action] {
         let due = lock.absentClaims.lazy.filter { claim, node, since in
-            // A chunk has no record until its holder's row arrives.
+            // Ask `arrays`: the table lacks a chunk's record until its holder's attempt arrives.
             guard let record = arrays.candidate(claim.task, table), isDroppable(record.spec) else {
                 return false
             }
@@ -84,7 +84,7 @@ package struct Patience {
         return task.spec.runsAgain(after: .loss, row.count)
     }
 
-    /// Whether another node has room for a task, could preempt, or claimed a task after `end`.
+    /// Whether another node has room for a task, could preempt for it, or has claimed since `end`.
     private func mayStart(
         _ spec: TaskSpec, awayFrom node: NodeID, since end: Instant, _ holders: HolderIndex
     ) -> Bool {
@@ -105,10 +105,10 @@ package struct Patience {
         membership.member(node).map { NodeAbilities.mayPause($0.metadata) } ?? true
     }
 
-    /// Whether the leader may drop a claim of this task.
+    /// Whether the lock's leader may drop an unreachable node's claim of this task.
     ///
-    /// A `rerun` task counts, since its holder may default to `pause`. If it may not restart,
-    /// though, it waits for an operator after a forced quorum.
+    /// True for `--on-partition pause`, and for `rerun`, since the holder may default to `pause`.
+    /// But a `rerun` task that may not restart waits for an operator after a forced quorum.
     private func isDroppable(_ spec: TaskSpec) -> Bool {
         spec.onPartition == .pause || spec.onPartition == .rerun && spec.restart != .never
     }

@@ -3,10 +3,10 @@ import Gossip
 package import Model
 import Table
 
-/// Keeps this node, or one of its GPUs, away from an array whose members fail there at once.
+/// Keeps an array off this node, or one of its GPUs, if the array's members fail quickly there.
 ///
-/// A faulty node or GPU is always free, and so would get most of the members. It backs off only
-/// while the array works elsewhere, so a script that fails everywhere is not slowed down.
+/// A faulty node or GPU is always free, and so would get most of the array's members. It backs off
+/// only while the array works elsewhere, so a script that fails everywhere is not slowed down.
 ///
 /// Source: decision 111.
 package struct QuickFailures: Sendable {
@@ -48,7 +48,7 @@ package struct QuickFailures: Sendable {
         var attempts: [Int: Attempt] = [:]
         /// The longest run among this node's quick failures.
         var failureTime = Duration.zero
-        /// Which of this node and its GPUs have had `streakMin` quick failures in a row.
+        /// The places (this node, or its GPUs) with `streakMin` quick failures in a row.
         var suspects: Set<Place> = []
     }
 
@@ -56,7 +56,7 @@ package struct QuickFailures: Sendable {
     package static let streakMin = 3
     /// The longest run that counts as a quick failure; enough to load a framework and a model.
     package static let quickTime: Duration = .seconds(60)
-    /// The first backoff, which doubles up to `doublingsMax` times.
+    /// The first backoff after repeated quick failures; it doubles up to `doublingsMax` times.
     package static let backoffMin: Duration = .seconds(60)
     private static let doublingsMax = 10
     /// How long a node or GPU still counts as working after an array member succeeded on it.
@@ -91,7 +91,7 @@ package struct QuickFailures: Sendable {
         arrays[chunk.array] = history
     }
 
-    /// The history of an array whose members may have started before this node did.
+    /// Builds an array's history from the table, as its members may predate this daemon's start.
     private func begin(_ array: TaskID, _ table: TaskTable, at now: Instant) -> History {
         var history = History()
         for record in table.chunkRows(of: array) where record.outcome == nil {
@@ -107,7 +107,7 @@ package struct QuickFailures: Sendable {
         _ row: AttemptRow, of chunk: ChunkSpec, in history: inout History, at now: Instant
     ) {
         let known = history.attempts[chunk.number].flatMap { $0.token == row.token ? $0 : nil }
-        // Count each end once; a local attempt that is first seen ended was counted earlier.
+        // Count each attempt once: a local one that has ended but is unknown was counted earlier.
         guard known?.hasEnded != true, known != nil || row.node != node || !row.phase.isTerminal
         else { return }
         var attempt = known ?? Attempt(token: row.token, node: row.node)

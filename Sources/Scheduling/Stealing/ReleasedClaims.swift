@@ -11,10 +11,10 @@ package import Table
 /// leader writes the row, and only from committed state, so a task that its node may still run is
 /// never shown as queued. If the holder later reports that the program ended, that report wins.
 package enum ReleasedClaims {
-    /// How many rows one call writes; the next call continues.
+    /// How many attempts one call marks as lost; the next call continues.
     static let rowsMax = 1_024
 
-    /// The rows that put released tasks of absent nodes back into the queue.
+    /// Marks unreachable nodes' attempts as lost once the lock has released them, to requeue them.
     package static func markLost(
         _ holders: HolderIndex, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {
@@ -47,13 +47,13 @@ package enum ReleasedClaims {
     private static func markLost(
         _ task: TaskID, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
     ) -> Action? {
-        // A task that does not run again is closed through the lock instead.
+        // Skip a task that will not run again: it is closed through the lock instead.
         guard let record = table.record(task), !record.isCancelRequested,
             var row = record.latestAttempt, !row.phase.isTerminal,
             record.spec.runsAgain(after: .loss, row.count),
             lock.hasReleased(ContainerID(task: task, token: row.token))
         else { return nil }
-        // Leave a reachable holder to report the end, unless it is paused and unaware of the drop.
+        // A reachable holder reports the loss itself, unless it is paused and unaware of the drop.
         let isPaused = record.spec.onPartition == .pause && !row.isStoringOutputs
         guard isPaused || !membership.isReachable(row.node) else { return nil }
         (row.phase, row.exit) = (.lost, nil)

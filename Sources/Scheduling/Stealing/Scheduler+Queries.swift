@@ -27,14 +27,14 @@ extension Scheduler {
     func isUnattended(_ record: TaskRecord, _ membership: Membership) -> Bool {
         guard record.outcome == nil else { return false }
         guard let attempt = record.latestAttempt, record.state != .queued else { return true }
-        // The holder reported an end but has not closed the task; somebody must.
+        // The holder reported an outcome but has not closed the task, so any node may close it.
         if record.state.isTerminal { return true }
         if attempt.node == node || isBeingStored(record, membership) { return false }
         if voids.isExpired(attempt.token, of: attempt.node) { return true }
         return !membership.isReachable(attempt.node)
     }
 
-    /// Whether the program has exited on a reachable peer, which will report that even without a lease.
+    /// Whether a reachable peer is storing the task's outputs; it will report even without a lease.
     func isBeingStored(_ record: TaskRecord, _ membership: Membership) -> Bool {
         guard let attempt = record.latestAttempt, attempt.isStoringOutputs else { return false }
         return attempt.node != node && membership.isReachable(attempt.node)

@@ -2,13 +2,13 @@ import Lock
 package import Model
 
 extension Scheduler {
-    /// Changes to candidates, reported by other components.
+    /// Changes to the set of claimable tasks, reported to the scheduler by other components.
     package enum Event {
-        /// Leave the task to other nodes until then: it failed here, or its data is elsewhere.
+        /// Leave the task to other nodes for a while: it failed here, or its data is elsewhere.
         case yielded(TaskID, until: Instant)
         /// The task needs no claim, or is about to be offered afresh.
         case withdrawn(TaskID)
-        /// A chunk without a row is claimable, and has been for `waited`.
+        /// A chunk that is not yet in the task table has been claimable for `waited`.
         indirect case chunkOffered(TaskID, Resources, QueueKey, waited: Duration)
     }
 

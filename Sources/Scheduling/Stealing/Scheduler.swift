@@ -8,8 +8,8 @@ package import Table
 
 /// Decides which tasks this node claims from the lock, and when.
 ///
-/// It offers its `Stealer` every unattended task that this node could run or close, and delays
-/// those for which asking now would be futile. The lock makes the final decision.
+/// It offers its `Stealer` every task that no node works on and that this node could run or close,
+/// and delays claims that would be futile now. The lock makes the final decision.
 package struct Scheduler: Sendable {
     let node: NodeID
     let mutation: NodeMutation?
@@ -33,7 +33,7 @@ package struct Scheduler: Sendable {
     private(set) var slowStart = SlowStart()
     /// Which arrays keep failing here.
     package internal(set) var failures: QuickFailures
-    /// Which tasks wait for several nodes, and this node's part in them.
+    /// The waiting multi-node tasks, and which of their ranks this node is to claim.
     private(set) var rankTurn = RankTurn()
     /// When each claim that the lock has not answered yet was requested.
     private var requestTimes: [TaskID: Instant] = [:]
@@ -141,9 +141,9 @@ package struct Scheduler: Sendable {
         if isNew || record == nil { withdraw(task) }
     }
 
-    /// Makes a task a candidate or withdraws it; this node must not hold its newest attempt.
+    /// Offers a task to the stealer or withdraws it; this node must not hold its newest attempt.
     ///
-    /// - Returns: Whether it has just become a candidate to run.
+    /// - Returns: Whether the task was newly offered to be run, not just closed.
     mutating func review(
         _ record: TaskRecord, isSkipped: Bool = false, _ membership: Membership, at now: Instant,
         using random: inout SeededGenerator
@@ -198,7 +198,7 @@ package struct Scheduler: Sendable {
         return true
     }
 
-    /// Periodic upkeep: replans, expires slow-start entries, and releases late or movable claims.
+    /// Replans, expires slow-start entries, and releases claims that `ClaimReturns` selects.
     package mutating func keepHouse(
         _ supervisor: ContainerSupervisor, _ table: TaskTable, _ membership: Membership,
         _ clock: WallClock, at now: Instant
@@ -213,10 +213,10 @@ package struct Scheduler: Sendable {
     /// Takes a task out of the queue.
     package mutating func withdraw(_ task: TaskID) { stealer.remove(task) }
 
-    /// Reviews the tasks of a member whose state has changed.
+    /// Reviews the tasks held by a node whose membership state has changed.
     package mutating func memberChanged(_ member: MemberInfo) -> [Action] {
         replan()
-        // No task waits for an evicted node.
+        // Requeue an evicted node's tasks at once: the node cannot return.
         if member.state == .evicted { return requeueTasks(of: member.id) }
         return holders.tasks(of: member.id).map { .reconsider($0) }
     }
@@ -239,7 +239,7 @@ package struct Scheduler: Sendable {
 
     // MARK: Claiming
 
-    /// Starts a pass over the candidates; `nil` when there is nothing to ask for.
+    /// Starts a scheduling round; `nil` when there is nothing to ask the lock for.
     ///
     /// It first decides on kept room and preemption. Without `mayClaim` the round still closes
     /// canceled tasks, since there may be no other node to do so.
@@ -285,10 +285,10 @@ package struct Scheduler: Sendable {
         return round
     }
 
-    /// Gathers the candidates whose wait is over.
+    /// Gathers the tasks whose steal delay is over into the round's claims.
     ///
-    /// - Returns: The close of a canceled task, which needs no claim: give it to the lock, then call
-    ///   again. `nil` when the round is complete.
+    /// - Returns: The close of a canceled task, which needs no claim: give it to the lock, then
+    ///   call again. `nil` when the round is complete.
     package mutating func advance(
         _ round: inout Round, _ arrays: TaskArrays, _ table: TaskTable, _ membership: Membership,
         _ content: ContentService, _ devices: DevicePool, at now: Instant
@@ -398,8 +398,8 @@ package struct Scheduler: Sendable {
             if mutation.isOn(.closesWithoutOutputs) {
                 outcome.reason = OutcomeReason(outcome.reason.text)
             }
-            // The last holder reported an end, and was lost before closing the task. Running the
-            // task again, or calling it canceled, would undo what a client may have read.
+            // The last holder reported an outcome, but was lost before closing the task. Running
+            // the task again, or calling it canceled, would undo what a client may have read.
             return [.lock(.close(id.task, id.token, outcome))]
         }
         if isBeingStored(record, membership) { return [release] }

@@ -10,9 +10,9 @@ import Table
 struct SlowStart: Sendable {
     /// Why a task is not claimed yet.
     enum Hold {
-        /// Unmeasured tasks may use all free cores; this is brief, so later tasks also wait.
+        /// Tasks not yet measured may use all free cores; the wait is brief, so none may overtake.
         case cores
-        /// Similar tasks may need the memory; the wait can be long, so later tasks may overtake.
+        /// Similar running tasks may yet need the memory; this can last, so others may overtake.
         case siblings
     }
 
@@ -31,7 +31,7 @@ struct SlowStart: Sendable {
 
         /// The task's container; `nil` until the lock has answered.
         let container: ContainerID?
-        /// When the task was claimed, or started after a slow creation.
+        /// When the task was claimed, or when it started if its container was slow to create.
         var since: Instant
         /// The memory that had to be free for the claim.
         let demandBytes: UInt64
@@ -49,13 +49,13 @@ struct SlowStart: Sendable {
         var credit = 0
         /// Whether slow start has delayed a task of this group.
         ///
-        /// Until then, plain tasks earn no `credit`, so that a small batch spreads over the nodes.
+        /// Until it has, non-array tasks earn no `credit`, so a small batch spreads over the nodes.
         var wasHeld = false
         /// The peak memory of the array's members here; it decays as smaller members end.
         var memberBytes: UInt64 = 0
         var lastClaim: Instant
 
-        /// The number of unmeasured tasks, and the CPU assumed for them beyond what is counted.
+        /// The unmeasured tasks' count, and the extra CPU to charge each beyond `credit` a core.
         func weight(withSlow: Bool = false) -> (count: Int, cpuMillis: Int) {
             var (count, sum) = (0, 0)
             for entry in entries.values
@@ -140,7 +140,7 @@ struct SlowStart: Sendable {
             guard let started = task.started else { return }
             let time = task.ended.map { $0 - started } ?? now - entry.since
             let isShort = entry.stage == .unmeasured
-            // Use the final peak only for short tasks; longer ones have measurements.
+            // Use the memory peak reported at exit only for tasks too short to have been sampled.
             let total = isShort && time < Self.silenceMax ? task.usage?.memoryPeakBytes : nil
             let peak = max(entry.peakBytes ?? 0, total ?? 0)
             if task.spec.chunk != nil { group.memberBytes = max(peak, group.memberBytes / 8 * 7) }
@@ -155,7 +155,7 @@ struct SlowStart: Sendable {
         }
     }
 
-    /// Ages the entries and drops idle groups; returns whether there were any groups.
+    /// Ages the tracked tasks and drops idle groups of them; returns whether any group existed.
     mutating func expire(_ supervisor: ContainerSupervisor, at now: Instant) -> Bool {
         let hadTasks = !groups.isEmpty
         groups = groups.compactMapValues { group in
@@ -170,7 +170,7 @@ struct SlowStart: Sendable {
 
     // MARK: Queries
 
-    /// The CPU that unmeasured tasks are assumed to use beyond what is accounted.
+    /// The extra CPU needed to count each task that is not yet measured as one full core.
     var cpuMillis: Int { groups.values.reduce(0) { $0 + $1.weight().cpuMillis } }
 
     /// Why a task must wait although its `demand` fits into `room`; `nil` if it need not.
@@ -179,7 +179,7 @@ struct SlowStart: Sendable {
     func hold(on spec: TaskSpec, demand: Resources, room: Resources, mayBePassed: Bool) -> Hold? {
         guard Self.applies(to: spec, demand) else { return nil }
         let own = groups[Kind(spec)] ?? Group(lastClaim: .zero)
-        // Ignore past peaks while none of the array runs here, or smaller tasks could starve it.
+        // Use the array's past memory peak only while it runs here, or small tasks could starve it.
         let expected = max(demand.memoryBytes, own.entries.isEmpty ? 0 : own.memberBytes)
         if mayBePassed, expected > spec.resources.memoryBytes,
             !groups.values.reduce(Self.memory(expected), { $0 + $1.pendingMemory }).fits(

@@ -4,7 +4,8 @@ package import Model
 package struct StealOffer: Hashable, Sendable {
     /// The dominant share of the node's capacity after taking the task, 0…1.
     var load: Double
-    /// How many ranks this node is behind the task's first-choice node; see `StealPolicy.lag`.
+    /// How many stealing ranks this node is behind the task's first-choice node
+    /// (`StealPolicy.lag`).
     var lag: Double
     /// How many tasks the node has.
     var taskCount: Int
@@ -33,10 +34,10 @@ package protocol StealRule: Sendable {
     /// How many nodes are first-rank candidates for a task; `nil` if the rule ignores ranks.
     var candidates: UInt32? { get }
 
-    /// The longest wait of a node in the first rank.
+    /// The longest steal delay of a node that is a first-rank candidate for a task.
     var longestWait: Duration { get }
 
-    /// The lower bound of `wait` at this lag, whatever the load; it never falls as `lag` grows.
+    /// The shortest steal delay at stealing rank `lag`, at any load; it never falls as `lag` grows.
     ///
     /// It lets a large simulation skip nodes that cannot be first to ask for a task.
     func shortestWait(lag: Double) -> Duration
@@ -49,7 +50,7 @@ package protocol StealRule: Sendable {
 }
 
 extension StealRule {
-    /// Zero by default, which is a valid bound for every rule.
+    /// The lower bound of the steal delay; the default of zero is valid for every rule.
     func shortestWait(lag: Double) -> Duration { .zero }
 }
 
@@ -68,8 +69,7 @@ package struct StealPolicy: Sendable {
     package var rule: any StealRule { holder.rule }
     private let holder: Holder
 
-    /// Boxes the rule: a struct that contains an existential would be copied whole on each access
-    /// to one of its fields.
+    /// A heap box for the rule: a struct with an existential is copied whole on every field access.
     private final class Holder: Sendable {
         let rule: any StealRule
 
@@ -78,7 +78,7 @@ package struct StealPolicy: Sendable {
         }
     }
 
-    /// The largest `dataDelayMax`.
+    /// The highest value that `dataDelayMax` may be set to.
     package static let dataDelayLimit: Duration = .seconds(3_600)
 
     init(_ name: String, _ rule: some StealRule) {
@@ -110,7 +110,7 @@ package struct StealPolicy: Sendable {
         rule.wait(for: offer, using: &generator)
     }
 
-    /// Converts a ring position to a rank, plus a fraction for the position within that rank.
+    /// Converts a ring position to a stealing rank, plus a fraction for the place within that rank.
     ///
     /// Rank 0 has the first `candidates` nodes, and each further rank as many as all earlier ones.
     package func lag(at place: Int) -> Double {
@@ -126,6 +126,6 @@ package struct StealPolicy: Sendable {
         return Double(rank) + min(Double(place - before) / Double(held - before), 0.999)
     }
 
-    /// An upper bound on the rank; no real cluster reaches it.
+    /// An upper bound on a node's stealing rank; no real cluster reaches it.
     private static let rankMax = 32
 }

@@ -1,19 +1,19 @@
 import Model
 
-/// The parameters of a steal delay that grows with an amount, such as the load.
+/// The parameters of a steal delay that grows with a measure such as the node's load.
 package struct StealTuning: Hashable, Sendable {
-    /// The wait when the amount is 1, such as at full load; 0…10 s.
+    /// The steal delay when the policy's measure, such as the node's load, is 1; 0…10 s.
     package var slope: Duration
     /// The largest random addition to a wait, 0…1 s; breaks ties between nodes that disagree on
     /// their ring positions.
     package var jitter: Duration
     /// How many nodes are first-rank candidates of a task, 1 or more.
     package var candidates: UInt32
-    /// How much longer each rank of nodes waits than the rank before it.
+    /// How much longer the nodes of each stealing rank wait than those of the rank before.
     ///
-    /// A rank's nodes ask at even steps within this delay, so it should exceed `candidates` times
-    /// the time to commit and replicate a claim. Each rank doubles the number of nodes, so n nodes
-    /// form about log₂(n / candidates) ranks.
+    /// A rank's nodes ask at even intervals within this delay, so it should exceed `candidates`
+    /// times the time to commit and replicate a claim. Each rank doubles the number of nodes, so n
+    /// nodes form about log₂(n / candidates) ranks.
     package var rankDelay: Duration
 
     /// The tuning for claims that take a few milliseconds (`Docs/Fairness.md`).
@@ -48,13 +48,13 @@ package struct StealTuning: Hashable, Sendable {
 }
 
 extension StealTuning {
-    /// The wait for `amount`, clamped to 0…1, at `lag` ranks behind the first candidate.
+    /// The steal delay for `amount` (such as load, clamped to 0…1), at stealing rank `lag`.
     func wait(
         at amount: Double, lag: Double, using generator: inout SeededGenerator
     ) -> Duration {
         slope * min(max(amount, 0), 1) + generator.duration(upTo: jitter) + rankDelay * lag
     }
 
-    /// The longest wait of the first rank.
+    /// The longest steal delay of a node in the first stealing rank.
     var longestWait: Duration { slope + jitter + rankDelay }
 }

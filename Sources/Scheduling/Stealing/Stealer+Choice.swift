@@ -1,7 +1,7 @@
 package import Model
 
 extension Stealer {
-    /// A task whose wait is over, and what it reserves.
+    /// A task whose steal delay is over, and the resources that it reserves.
     package struct Choice: Hashable, Sendable {
         /// The task.
         package let task: TaskID

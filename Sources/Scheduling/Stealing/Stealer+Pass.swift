@@ -6,9 +6,9 @@ extension Stealer {
         let shares: ClusterShares
         let contention: Contention
         var order: LineOrder
-        /// Whether some queue has overdue tasks that are too large for the node's free room.
+        /// Whether some queue has overdue tasks that are too large for this node's free room.
         ///
-        /// All nodes are nearly full then, so the node waits only its rank delay, ignoring load.
+        /// All nodes are nearly full then, so the steal delay depends on stealing rank, not load.
         let hasLeftoverRoom: Bool
         /// The tasks that the pass has chosen.
         var named: Set<TaskID> = []
@@ -21,7 +21,7 @@ extension Stealer {
 
         /// The highest priority of a task that has room; `nil` if none has.
         var topPriority: Int32? { order.entries.map(\.priority).max() }
-        /// The time after which every node with room has asked for a claimable task.
+        /// How long it takes until every node with room has asked the lock for a claimable task.
         var overdueAfter: Duration { contention.overdueAfter }
     }
 }

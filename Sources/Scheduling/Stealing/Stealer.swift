@@ -9,7 +9,7 @@ package import Table
 package struct Stealer: Sendable {
     private typealias Candidate = StealQueue.Candidate
 
-    /// How long the node waits before it asks.
+    /// Decides how long this node waits before it asks the lock for a task.
     private let policy: StealPolicy
     private var free: FreeResources
     /// The node's position among the nodes that could take tasks.
@@ -23,7 +23,7 @@ package struct Stealer: Sendable {
     private var asked: [TaskID: (resources: Resources, reports: Int)] = [:]
     /// The room kept for a task that does not fit yet.
     private var kept: KeptRoom?
-    /// The earliest time to search again for an overtaken task to keep room for.
+    /// The earliest time to search again for a task that is overtaken and so needs kept room.
     private var nextLook = Instant.zero
     /// When the earliest wait or backoff seen by the last pass ends.
     package private(set) var nextPass: Instant?
@@ -34,8 +34,7 @@ package struct Stealer: Sendable {
     package static let batchMax = 64
     /// How many tasks per queue are compared: the oldest that fit and are not postponed.
     package static let windowCount = StealQueue.windowCount
-    /// For how many pressure reports a new task's unused memory stays reserved: 30 s, at one report
-    /// every 2 s.
+    /// How many free-memory reports (one per 2 s) a new task's unused memory stays reserved for.
     static let reportsMax = 15
     /// The shortest time after which a denied claim is tried again.
     package static let retryAfterMin: Duration = .milliseconds(50)
@@ -76,7 +75,7 @@ package struct Stealer: Sendable {
     /// A candidate's queue key; `nil` for any other task.
     func key(of task: TaskID) -> QueueKey? { queue.key(of: task) }
 
-    /// How many ranks this node is behind a task's first-choice node.
+    /// How many stealing ranks this node is behind a task's first-choice node.
     package func lag(for task: TaskID) -> Double { policy.lag(at: ring.place(for: task)) }
 
     /// How long this node waits for better-ranked nodes to claim a task.
@@ -89,15 +88,15 @@ package struct Stealer: Sendable {
     ) {
         let revision = queue.revision
         queue.insert(task, resources: resources, key: key, at: now, generator: generator)
-        // This new queue may have top priority: search at once, before its task is overtaken.
+        // A new queue may have top priority, so check at once whether its task needs kept room.
         if queue.revision != revision, !hasRoom(for: resources) { nextLook = .zero }
         isPassNeeded = true
     }
 
     /// Offers an array's chunk that has already been claimable for `waited`.
     ///
-    /// Only a few chunks are offered at a time. So `waited` counts towards the steal delay, as for
-    /// a queued plain task, but the chunk is queued as of `now`.
+    /// Only a few chunks are offered at a time, so `waited` counts towards the steal delay, as a
+    /// plain task's wait would. The chunk's place in the queue still dates from `now`.
     mutating func offer(
         chunk: TaskID, resources: Resources, key: QueueKey, waited: Duration, at now: Instant,
         generator: SeededGenerator
@@ -117,7 +116,7 @@ package struct Stealer: Sendable {
         if kept?.task == task { giveUpRoom() }
     }
 
-    /// Releases the kept room, and looks at once for the next task that needs some.
+    /// Releases the kept room, and at once searches for another task that needs room kept.
     mutating func giveUpRoom() {
         guard kept != nil else { return }
         (kept, nextLook, isPassNeeded) = (nil, .zero, true)
@@ -230,7 +229,7 @@ package struct Stealer: Sendable {
                 if found.isChunk { pass.chunkLines.insert(entry.line) }
                 return Choice(found, isBackfill: isBackfill)
             }
-            // End the pass so that the array keeps its turn; more chunks follow the lock's reply.
+            // End the pass so that the array keeps its turn; it offers more once the lock replies.
             if pass.chunkLines.contains(entry.line), !asked.isEmpty { return nil }
             dropLines(from: &pass, with: entry, room: room, at: now)
         }
@@ -265,10 +264,10 @@ package struct Stealer: Sendable {
         return nil
     }
 
-    /// The claimable task in a queue whose turn comes first on this node.
+    /// The claimable task in a queue that this node prefers, by age and stealing rank.
     ///
-    /// Ranks are recomputed on each call. A starting node is offered its backlog before it knows
-    /// any peer, so ranks fixed at the offer would make all nodes ask for the same tasks.
+    /// Stealing ranks are recomputed on each call. A starting node queues its backlog before it
+    /// knows any peer, so ranks fixed at that time would make all nodes ask for the same tasks.
     private mutating func best(
         in line: Int, fitting room: Resources, _ pass: Pass, backlog: LineOrder.Entry?,
         at now: Instant, among isIncluded: (TaskID, Instant) -> Bool = { _, _ in true }
@@ -287,7 +286,7 @@ package struct Stealer: Sendable {
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
             guard turn < bestTurn else {
-                // Skip younger tasks for which this node's ring position is no better.
+                // Skip later tasks, unless this node is further ahead in their candidate rings.
                 if !candidate.isChunk { placeToBeat = place }
                 return true
             }
@@ -363,7 +362,7 @@ package struct Stealer: Sendable {
     /// The driver's latest report of the machine's free memory and disk.
     package var pressure: MachinePressure? { free.pressure }
 
-    /// How many pressure reports have arrived.
+    /// How many reports of the machine's free memory and disk have arrived.
     package var reportCount: Int { free.reportCount }
 
     /// Whether a task would fit if the running tasks used no more than they reserve.
@@ -389,10 +388,10 @@ package struct Stealer: Sendable {
     /// The task that room is kept for.
     var favored: TaskID? { keptRoom?.task }
 
-    /// The tasks that don't fit and that this pass would overtake, the oldest of each size.
+    /// The oldest task of each size that does not fit, and that this pass's claims would overtake.
     ///
     /// Empty within `lookInterval` of the last search. If room is already kept for a task, only
-    /// higher priorities count.
+    /// tasks of higher priority are returned.
     package mutating func passedTasks(in pass: Pass, lead: Duration? = nil, at now: Instant)
         -> [PassedTask]
     {
@@ -404,7 +403,7 @@ package struct Stealer: Sendable {
             in: &queue, before: next, pass.order, priorityMin: levelMin,
             lead: lead ?? PassedTask.lead, room: room,
             capacity: free.capacity, at: now)
-        // Only a node that would claim a task now can overtake one; most nodes would not.
+        // Tasks are overtaken only if this node would claim another now, which is rarely the case.
         var trial = pass
         guard
             passed.isEmpty || kept != nil
@@ -414,8 +413,8 @@ package struct Stealer: Sendable {
         return passed
     }
 
-    /// The waiting tasks of at least `priority` that don't fit, and so might be overtaken by a
-    /// multi-node task; rate-limited.
+    /// Finds the waiting tasks of at least `priority` that don't fit, and that a multi-node task
+    /// might thus overtake; the search is rate-limited.
     mutating func passedTasks(byRankOf priority: Int32, lead: Duration, at now: Instant)
         -> [PassedTask]
     {
@@ -437,13 +436,13 @@ package struct Stealer: Sendable {
         if let known = kept?.backfillEnd { kept?.backfillEnd = min(known, end) }
     }
 
-    /// The minimum interval between searches for overtaken tasks.
+    /// The minimum interval between searches for queued tasks that later ones have overtaken.
     static let lookInterval: Duration = .seconds(1)
 
     /// Reserves resources for one of the node's tasks.
     package mutating func reserve(_ resources: Resources) { free.reserve(resources) }
 
-    /// Frees one task's reservation; `reports` is the `reportCount` at which it was made.
+    /// Frees one task's reservation, which was made when `reportCount` was `reports`.
     package mutating func release(_ resources: Resources, reservedAfter reports: Int) {
         free.release(resources, reservedAfter: reports)
         isPassNeeded = true

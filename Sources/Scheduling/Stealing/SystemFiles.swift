@@ -17,7 +17,7 @@ package struct SystemFiles: Sendable {
         var missing: [String]?
     }
 
-    /// How many stale entries `due` may have, beyond one per list, before it is compacted.
+    /// How many stale entries the queue `due` may have, beyond one per file list, until compaction.
     static let dueSlack = 64
 
     private let takesTasks: Bool
@@ -42,7 +42,7 @@ package struct SystemFiles: Sendable {
         return askNext()
     }
 
-    /// Checks all lists again, unless the last round is still under way.
+    /// Rechecks every list of required system files, unless checks are still pending.
     package mutating func recheck() -> [Action] {
         if due.isEmpty, asked == nil {
             due = needs.keys.sorted { $0.lexicographicallyPrecedes($1) }
@@ -69,7 +69,7 @@ package struct SystemFiles: Sendable {
         return list.isEmpty ? [] : needs[list]?.missing
     }
 
-    /// The system files that queued tasks lack here, for gossip; capped, and filled round-robin.
+    /// A capped list of system files missing here, for gossip; drawn round-robin from queued tasks.
     package var missingForQueued: [String] {
         let ranked = needs.values.filter { !$0.queued.isEmpty }
             .flatMap { ($0.missing ?? []).enumerated().map { ($0.offset, $0.element) } }

@@ -37,7 +37,7 @@ package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
         }
     }
 
-    /// Whether the chunk keeps its row for as long as its array is kept.
+    /// Whether the chunk's record stays in the task table for as long as its array does.
     var keepsRow: Bool { self == .lost || self == .failed }
 
     /// Orders as the cases are listed.
@@ -56,14 +56,14 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
         package var end: ChunkEnd
     }
 
-    /// The runs in rising order; adjacent chunks with the same outcome form one run.
+    /// The ranges of adjacent chunks with the same outcome, in ascending order.
     package private(set) var runs: [Run] = []
 
-    /// The limit on `runs.count`; a merge that would exceed it is ignored.
+    /// The most chunk ranges in a summary; a merge that would exceed this is ignored.
     ///
     /// The limits on failed, running and stopped chunks keep a real array below it.
     static let runsMax = 1 << 17
-    /// The largest encoded summary: with two million chunks, runs average under three bytes.
+    /// A summary's encoded size limit; with two million chunks, a range averages under three bytes.
     static let sizeBytesMax = 3 * runsMax
 
     /// Makes an empty summary.
@@ -111,7 +111,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
         return true
     }
 
-    /// Merges two lists of runs; where they overlap, the greater `ChunkEnd` wins.
+    /// Merges two lists of chunk ranges; where they overlap, the greater `ChunkEnd` wins.
     private static func merged(_ left: ArraySlice<Run>, _ right: ArraySlice<Run>) -> [Run] {
         var (left, right) = (left, right)
         var merged: [Run] = []
@@ -147,7 +147,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
 }
 
 extension ArraySummary: WireCodable {
-    /// Writes each run as its gap from the previous run, then its length and `ChunkEnd`.
+    /// Writes each chunk range as its gap from the previous one, then its length and `ChunkEnd`.
     package func encode(into writer: inout ByteWriter) {
         var next = 0
         writer.list(runs) { writer, run in

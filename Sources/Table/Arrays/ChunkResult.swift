@@ -1,6 +1,6 @@
 package import Model
 
-/// What is kept of an ended chunk after its row is gone: its outcome and its last attempt.
+/// What is kept of an ended chunk after its record is collected: its outcome and last attempt.
 package struct ChunkResult: Hashable, Sendable {
     /// The last attempt's token, or the closing claim's if no attempt is known.
     package var token: FencingToken?
@@ -19,7 +19,7 @@ package struct ChunkResult: Hashable, Sendable {
     private var exit: ExitStatus?
     private var files: FileTree?
     private var log: FileTree?
-    /// The outcome's reason without the file trees, which take twice the space as text.
+    /// The outcome's reason, minus its file trees, which would take twice the space as text.
     private var remark: OutcomeReason = ""
 
     /// Makes a result without attempt details.

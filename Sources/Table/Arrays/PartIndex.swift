@@ -17,18 +17,18 @@ struct PartIndex: Sendable {
         var chunks: [Int: Row] = [:]
         var pages: [Int: Row] = [:]
         var unfolded: Set<Int> = []
-        /// For each chunk, the revision at which its result was seen in summary and page.
+        /// For each chunk, the table revision at which it was found to be folded.
         var folded: [Int: UInt64] = [:]
         var kept = PartCost()
     }
 
-    /// The most rows that an array retains; beyond it, even chunks with kept folders are collected.
+    /// The most chunk records kept per array; above it, even those with kept folders are collected.
     static let folderRowsMax = 4_096
 
     private var arrays: [TaskID: Parts] = [:]
     /// The arrays that may have folded chunks.
     private var collectable: Set<TaskID> = []
-    /// The arrays whose unfolded chunks may have been folded by the present event.
+    /// The arrays to check for chunks that the current event has folded.
     private var unchecked: Set<TaskID> = []
     /// For each array whose record is missing, since when its chunks or pages have waited for it.
     private var orphans: [TaskID: Instant] = [:]
@@ -108,7 +108,7 @@ struct PartIndex: Sendable {
 
     // MARK: Folding
 
-    /// Queues an array for a check of whether its summary and pages now hold more results.
+    /// Queues an array for a check of which of its closed chunks are now folded.
     mutating func check(_ array: TaskID) {
         if hasUnfolded(array) { unchecked.insert(array) }
     }
@@ -120,7 +120,7 @@ struct PartIndex: Sendable {
         return unchecked.sorted()
     }
 
-    /// Notes that summary and page hold a chunk's result, as of a revision of the table.
+    /// Notes that a chunk was folded into its array's summary and result page at a table revision.
     mutating func markFolded(_ chunk: ChunkID, at revision: UInt64) {
         arrays[chunk.array]?.unfolded.remove(chunk.number)
         guard arrays[chunk.array]?.chunks[chunk.number]?.isKept == false else { return }
@@ -147,7 +147,7 @@ struct PartIndex: Sendable {
         if orphans[array] == nil { orphans[array] = now }
     }
 
-    /// Removes and returns, sorted, the missing arrays whose wait `isOver`.
+    /// Removes and returns, sorted, the awaited missing arrays for which `isOver` is true.
     mutating func takeAwaited(where isOver: (TaskID, Instant) -> Bool) -> [TaskID] {
         let taken = orphans.filter { isOver($0.key, $0.value) }.keys.sorted()
         for array in taken { orphans[array] = nil }

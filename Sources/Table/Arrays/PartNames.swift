@@ -13,10 +13,10 @@ package struct PartNames: Hashable, Sendable {
 
     /// The most pages of one array.
     static let pageCountMax = ArraySpec.chunkCountMax / ResultPage.chunkCount + 1
-    /// The sequence numbers of the parts' dots: chunks, then pages, then `collectionMark`.
+    /// The sequence numbers of an array's dots: chunks, then result pages, then `collectionMark`.
     static let sequences = 1...UInt64(ArraySpec.chunkCountMax + pageCountMax + 1)
 
-    /// Derives the names for an array.
+    /// Derives the IDs and dots of an array's chunks and result pages.
     package init(array: TaskID) {
         self.array = array
         origin = PartNames.hash(array, sequence: 0).high
@@ -35,7 +35,7 @@ package struct PartNames: Hashable, Sendable {
         birth(UInt64(ArraySpec.chunkCountMax + number) + 1)
     }
 
-    /// An extra dot that is collected with the array, to mark the whole array as collected.
+    /// An extra dot whose collection marks the array, with all its chunks and pages, as collected.
     var collectionMark: BirthDot { birth(PartNames.sequences.upperBound) }
 
     private func birth(_ sequence: UInt64) -> BirthDot {

@@ -5,15 +5,15 @@ package import Model
 extension TaskTable {
     /// New arrays are refused once ended tasks and chunks take this many bytes in the lock.
     ///
-    /// The history may use 36 MiB; at 48 MiB the lock is full, which stops every task.
+    /// Retained ended tasks may use 36 MiB; at 48 MiB the lock is full, which stops every task.
     static let lockSizeBytesForArraysMax = 40 << 20
-    /// The lock's size in bytes at which no more chunks start until ended ones are collected.
+    /// The lock's size in bytes at which no more chunks start until ended chunks are collected.
     static let lockSizeBytesForChunksMax = 44 << 20
 
-    /// A chunk's record, rebuilt if needed; `nil` if the chunk is unknown.
+    /// A chunk's record, rebuilt if it was collected; `nil` if the chunk is unknown.
     ///
-    /// The sources, best first: closed row, result page, open row, summary; with none, the chunk is
-    /// queued. The array's close lists the members canceled before they started.
+    /// The sources, best first, are a closed record, a result page, an open record and the summary;
+    /// with none, the chunk is queued. The array's outcome lists members canceled before starting.
     package func chunk(_ id: ChunkID) -> TaskRecord? {
         let known = knownChunk(id)
         guard let array = tasks[id.array], let cancels = array.outcome?.reason.cancels,
@@ -109,7 +109,7 @@ extension TaskTable {
         return nil
     }
 
-    /// The error for new arrays and multi-node tasks if the collected dots are too fragmented.
+    /// Why new arrays and multi-node tasks are refused, if collected dots form too many ranges.
     package var intervalRefusal: String? {
         guard collected.intervalCount >= configuration.intervalsMax / 2 else { return nil }
         return "the cluster's record of removed tasks is half full, and the rest is reserved "

@@ -3,10 +3,10 @@ import Model
 
 /// Local writes to arrays: chunk rows, and folding their results into summary and pages.
 extension TaskTable {
-    /// The most ranges that a summary may have to be pushed whole, which repairs lost pushes.
+    /// An array summary with up to this many ranges is sent to peers whole, to repair lost deltas.
     private static let wholeSummaryRunsMax = 64
 
-    /// Writes an attempt of a chunk, and creates the chunk's row with it if there is none.
+    /// Writes an attempt to a chunk's record, creating the record if there is none.
     mutating func writeAttempt(_ row: AttemptRow, ofChunk id: ChunkID, at now: Instant) {
         if let task = parts.id(of: id) { return writeAttempt(row, of: task, at: now) }
         guard let chunk = tasks[id.array]?.queuedChunk(id.number), !isCollected(chunk.birth) else {
@@ -17,9 +17,9 @@ extension TaskTable {
         joinOwn(delta, at: now)
     }
 
-    /// Writes a chunk's close, creating its row if needed.
+    /// Writes a chunk's close to its record, creating the record if needed.
     ///
-    /// A collected chunk gets no new row, but its result is folded, as no other node may have it.
+    /// A collected chunk is not recreated, but its result is folded, as no other node may have it.
     mutating func close(chunk id: ChunkID, _ close: TaskRecord.Close, at now: Instant) {
         if let task = parts.id(of: id) { return self.close(task, close, at: now) }
         guard let array = tasks[id.array], var chunk = array.queuedChunk(id.number) else { return }
@@ -59,7 +59,7 @@ extension TaskTable {
         mutate(array.id, at: now) { $0.folded = TaskRecord.Folded(summary: summary) }
     }
 
-    /// Notes the chunks whose results the present event has brought into summary and pages.
+    /// Notes the chunks that the current event has folded.
     mutating func noteFolds() {
         for id in parts.takeUnchecked() {
             guard let array = tasks[id] else { continue }

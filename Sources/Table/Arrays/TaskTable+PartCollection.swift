@@ -3,9 +3,9 @@ package import Model
 
 /// Garbage collection of chunks and result pages.
 ///
-/// A complete or stopped chunk is collected once every peer has its result, unless it resumed from
-/// a checkpoint or may have a kept folder, whose files must stay. All other parts are collected
-/// with their array.
+/// A complete or stopped chunk is collected once every peer has its result. It stays if it resumed
+/// from a checkpoint or may have a kept folder, as its files are still needed. All other chunks,
+/// and the result pages, are collected with their array.
 extension TaskTable {
     /// Whether an array was collected with all its chunks and result pages.
     package func isCollected(array: TaskID) -> Bool {
@@ -15,8 +15,8 @@ extension TaskTable {
     /// Drops chunks whose results every peer has, and chunks and pages whose array never arrives.
     mutating func collectParts(stable: UInt64, _ io: inout TableIO) {
         foldRevisions.forget(upTo: stable)
-        // Wait until all peers have the row: the lock frees the chunk's entry only when the leader
-        // collects its own copy of the row.
+        // Wait until all peers have the chunk's record: the lock frees the chunk's entry only when
+        // the leader collects its own copy of the record.
         let due = parts.folded(upTo: stable, atMost: TaskTable.collectedAtOnceMax)
             .compactMap { tasks[$0] }
             .filter { $0.revision <= stable && hasRoom(forCollected: $0.births) }
@@ -27,15 +27,15 @@ extension TaskTable {
         reviewOrphans(&io)
     }
 
-    /// Drops rows of one array's chunks, and keeps their results.
+    /// Removes the records of one array's chunks, and keeps their results.
     ///
-    /// A closed chunk stays until its array's record, which stores its result, has arrived.
+    /// A closed chunk stays until this node has the array's record, which stores chunks' results.
     mutating func drop(chunks: [TaskRecord], of id: TaskID, _ io: inout TableIO) {
         var dropped = chunks
         if !isCollected(array: id), !configuration.mutation.isOn(.collectsUnfoldedChunks) {
             if let array = tasks[id] {
                 fold(chunks, into: array, at: io.now)
-                // Report the page first, so the chunk's file trees are never unreferenced.
+                // Report the result page first, so that the chunks' trees are never unreferenced.
                 tellGrown(&io)
             } else {
                 for chunk in chunks { collect(chunk.birth) }
@@ -52,7 +52,7 @@ extension TaskTable {
         for part in partRows(of: array) { remove(part, &io) }
     }
 
-    /// Cleans up chunks and pages that awaited their array, once it arrived or the wait timed out.
+    /// Cleans up chunks and result pages that lacked their array, once it arrives or on a timeout.
     private mutating func reviewOrphans(_ io: inout TableIO) {
         let wait = max(configuration.retention, TableConfiguration.stallWait)
         let arrays = parts.takeAwaited { [tasks] id, since in

@@ -1,15 +1,15 @@
 package import Model
 
-/// How far the receiver of a push forwards it.
+/// How far the receiver of a push (a message with task table changes) forwards it.
 enum PushReach: Hashable, Sendable {
-    /// The receiver does not forward it.
+    /// The receiver does not forward the changes.
     case none
     /// The receiver forwards new changes to random peers, for at most this many hops.
     case rumour(hops: UInt8)
-    /// The receiver relays the push to this range of node IDs, and new changes to random peers.
+    /// The receiver relays the message to this ID range, and forwards new changes to random peers.
     case span(PushSpan)
 
-    /// The hops left for forwarding new changes to random peers; `nil` for none.
+    /// How many more hops new changes are forwarded to random peers; `nil` if not forwarded.
     var hopsLeft: UInt8? {
         switch self {
         case .none: nil
@@ -32,9 +32,9 @@ package struct PushSpan: Hashable, Sendable {
     var lower: NodeID
     var upper: NodeID
 
-    /// A subrange of a span, and its relay node.
+    /// A subrange of the ring of node IDs, and the node that relays a change to it.
     package struct Part: Hashable, Sendable {
-        /// The node that receives the push and forwards it to the rest of the part.
+        /// The node that receives the change and forwards it to the rest of this ID range.
         package var head: NodeID
         /// The subrange's node IDs, including its relay node.
         package var span: PushSpan
@@ -43,7 +43,7 @@ package struct PushSpan: Hashable, Sendable {
         package var isLeaf: Bool { span.lower == span.upper }
     }
 
-    /// The span of all peers, from the successor of `node` around to its predecessor.
+    /// The ID range of all peers: from the successor of `node` round the ring to its predecessor.
     package static func all(_ peers: [NodeID], around node: NodeID) -> PushSpan? {
         guard let last = peers.last, let first = peers.first else { return nil }
         let next = peers.partitionPoint { $0 < node }

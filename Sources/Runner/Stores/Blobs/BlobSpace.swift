@@ -55,7 +55,7 @@ package final class BlobSpace: @unchecked Sendable {
         startedAt = clock()
     }
 
-    /// Notes that a client is uploading, so that its blobs do not count as leftovers.
+    /// Notes that a client is uploading, so that its uncommitted blobs are not garbage-collected.
     func noteUpload() {
         let now = clock()
         lock.withLock {

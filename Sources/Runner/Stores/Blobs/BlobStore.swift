@@ -24,7 +24,7 @@ package final class BlobStore: @unchecked Sendable {
     package let uploads: LongUploads
     /// The store's budget and free disk space.
     package let space: BlobSpace
-    /// The time in nanoseconds since 1970, as on files.
+    /// The current time in nanoseconds since 1970, comparable with file timestamps.
     let clock: @Sendable () -> Int64
 
     private let directory: String
@@ -69,7 +69,7 @@ package final class BlobStore: @unchecked Sendable {
         self.clock = clock
     }
 
-    /// How much file trees may take, in bytes.
+    /// The most disk space that file trees may use, in bytes.
     package var budgetBytes: UInt64 { space.budgetBytes }
 
     /// How full the disk is; `nil` where the file system states no size.
@@ -263,7 +263,7 @@ package final class BlobStore: @unchecked Sendable {
         sweeper.queue.add { [trees] in trees.measure() }
     }
 
-    /// Makes the folders, once; blocks.
+    /// Creates the store's folders on the first call; blocks.
     func prepareForWriting() throws(BlobError) {
         setup.lock()
         defer { setup.unlock() }

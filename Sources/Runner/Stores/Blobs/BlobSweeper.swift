@@ -39,7 +39,7 @@ final class BlobSweeper: @unchecked Sendable {
         queue.add { [self] in
             if references != nil { count(tree, keys) }
             blobs.unpin(keys)
-            // The core may have dropped the tree before it was counted.
+            // The core may have dropped the tree before its blobs' references were counted.
             if !catalog.isNeeded(tree) { release([tree]) }
             reportUsage()
         }
@@ -91,7 +91,7 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// Removes the leftovers that were last used before a time; blocks until they are gone.
+    /// Removes the blobs of unfinished transfers that were last used before `time`; blocks.
     ///
     /// - Parameters:
     ///   - time: In nanoseconds since 1970.

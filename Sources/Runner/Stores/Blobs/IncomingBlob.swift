@@ -41,8 +41,8 @@ package final class IncomingBlob: @unchecked Sendable {
             throw BlobError(.corrupt, "the received bytes do not match digest \(digest)")
         }
         if hasher != nil { store.trees.note(checksum, of: digest) }
-        // This starts the write-back without waiting for it, so the commit's sync finds little to do.
-        // The pages are dirty, and so they stay cached.
+        // Start write-back without waiting, so that the commit's fsync has little to do. Dirty
+        // pages stay cached despite `DONTNEED`.
         posix_fadvise(descriptor.number, 0, 0, POSIX_FADV_DONTNEED)
         try store.trees.stage(path, as: digest, at: store.clock())
     }

@@ -1,15 +1,15 @@
 import Glibc
 import Model
 
-/// Records the uploads of data sets that have begun, so that their blobs do not count as leftovers.
+/// Records unfinished uploads of data sets, so that their blobs are not garbage-collected.
 ///
-/// Such an upload may take days, and be resumed after a pause or a restart. The methods block.
+/// An upload may take days, and be resumed after a pause or a restart. The methods block.
 package struct LongUploads: Sendable {
     let directory: String
     /// How long an upload counts as unfinished after it was begun or resumed.
     let keptTime: Duration
 
-    /// The most uploads that are recorded; any one of them protects the blobs of all.
+    /// The most uploads that are recorded; one record is enough to protect every upload's blobs.
     private static let countMax = 1_024
 
     /// Notes that an upload begins or resumes; `name` must be a valid file name.

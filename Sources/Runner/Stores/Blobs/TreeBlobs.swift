@@ -38,7 +38,7 @@ final class TreeBlobs: @unchecked Sendable {
 
     // MARK: Start
 
-    /// Takes over the staged blobs of an earlier run, and removes its half-written files.
+    /// Adopts an earlier daemon's uncommitted blobs, and removes its half-written files.
     func recover() throws(BlobError) {
         lock.lock()
         defer { lock.unlock() }
@@ -78,7 +78,7 @@ final class TreeBlobs: @unchecked Sendable {
         }
     }
 
-    /// Whether a blob is here; if so, it is kept for a while.
+    /// Whether a blob is stored; if so, protects it from garbage collection for a while.
     func lease(_ digest: BlobDigest, at now: Int64) -> Bool {
         let key = BlobKey(digest)
         pin(key)
@@ -98,7 +98,7 @@ final class TreeBlobs: @unchecked Sendable {
 
     // MARK: Reading
 
-    /// The disk space of durable blobs and of staged ones.
+    /// The disk space of committed (durable) blobs, and of uncommitted (staged) ones.
     var usage: (durableBytes: UInt64, stagedBytes: UInt64) {
         lock.withLock { (durableBytes, stagedBytes) }
     }
@@ -204,9 +204,9 @@ final class TreeBlobs: @unchecked Sendable {
         }
     }
 
-    /// Removes the staged blobs that a condition selects, unless they are pinned or leased.
+    /// Removes the uncommitted blobs that `isLeftover` selects, unless they are pinned or leased.
     ///
-    /// The condition is given the time of a blob's last use, in nanoseconds since 1970.
+    /// `isLeftover` is given the time of a blob's last use, in nanoseconds since 1970.
     func removeStaged(where isLeftover: (BlobDigest, Int64) -> Bool) {
         guard usage.stagedBytes > 0 else { return }
         try? staged.forEachBlob { digest in

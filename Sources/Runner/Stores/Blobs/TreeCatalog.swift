@@ -10,7 +10,7 @@ package enum BlobStoreEvent: Hashable, Sendable {
     case stored(StoredTree)
     /// Trees were damaged, and are no longer stored.
     case lost([BlobDigest])
-    /// A tree is damaged, or was at startup; its intact blobs stay until a drop or repair.
+    /// A tree was found damaged, now or at startup; its intact blobs stay until removal or repair.
     case damaged(StoredTree)
     /// How much space the trees take.
     case usage(usedBytes: UInt64)
@@ -39,7 +39,7 @@ final class TreeCatalog: @unchecked Sendable {
         self.directory = BlobDirectory(path: directory)
     }
 
-    /// Reads the records of an earlier run.
+    /// Reads the tree records that an earlier daemon wrote.
     func load() throws(BlobError) {
         var found: [BlobDigest: StoredTree] = [:]
         var partial: [BlobDigest: StoredTree] = [:]
@@ -65,7 +65,7 @@ final class TreeCatalog: @unchecked Sendable {
 
     // MARK: Events
 
-    /// Reports the inventory, and all that happens from then on.
+    /// Reports the stored trees to `handler`, and then every later store event.
     func observe(_ handler: @escaping @Sendable (BlobStoreEvent) -> Void) {
         lock.withLock {
             self.handler = handler
@@ -80,7 +80,7 @@ final class TreeCatalog: @unchecked Sendable {
 
     // MARK: Changes
 
-    /// Gives a stored tree a new serial, so stale drops are ignored; `false` if it is not stored.
+    /// Gives a tree a new serial number, voiding earlier removal requests; `false` if not stored.
     func renew(_ tree: BlobDigest) -> Bool {
         lock.withLock {
             guard let record = records[tree] else { return false }
@@ -167,12 +167,12 @@ final class TreeCatalog: @unchecked Sendable {
         lock.withLock { records[tree] ?? damaged[tree] }
     }
 
-    /// Whether a tree is stored, damaged or held.
+    /// Whether a tree is stored, damaged, or in use by a reader.
     func isNeeded(_ tree: BlobDigest) -> Bool {
         lock.withLock { records[tree] != nil || damaged[tree] != nil || holds[tree] != nil }
     }
 
-    /// All trees that are stored, damaged or held.
+    /// All trees that are stored, damaged, or in use by a reader.
     var needed: Set<BlobDigest> {
         lock.withLock { Set(records.keys).union(damaged.keys).union(holds.keys) }
     }

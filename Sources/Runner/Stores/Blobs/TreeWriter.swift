@@ -8,8 +8,8 @@ package import Model
 package final class TreeWriter: BlobSink, @unchecked Sendable {
     /// Where a tree comes from.
     package enum Purpose: Sendable {
-        /// From a task on this node; as the only copy, it is exempt from the budget and may use a
-        /// little of the disk's reserve.
+        /// A local task's outputs; as the only copy, they are exempt from the store's budget and
+        /// may use a little of the disk's reserve.
         case outputs
         /// A tree from a client or peer; it is verified, and must fit within the store's budget and
         /// above the disk's reserve.
@@ -18,8 +18,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         case result
     }
 
-    /// The largest outputs, in bytes, that may use the disk's reserve; larger ones would fill the
-    /// disk for all other tasks.
+    /// The largest outputs that may use the disk's reserve; more would fill the disk for all tasks.
     private static let smallSizeBytesMax: UInt64 = 8 << 20
 
     private let store: BlobStore
@@ -137,7 +136,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
             try record(tree.digest, diskBytes: diskBytes)
         }
         let handedOver = lock.withLock { () -> Set<BlobKey> in
-            // The sweeper now owns these pins; forget them, so a second commit pins the blobs anew.
+            // The sweeper now unpins these blobs; forget them, so a second commit pins them anew.
             defer { pinned.subtract(keys) }
             return pinned.intersection(keys)
         }

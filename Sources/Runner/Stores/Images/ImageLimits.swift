@@ -12,8 +12,7 @@ package struct ImageLimits: Hashable, Sendable {
     package var unpackedSizeBytesMax: UInt64 = 128 << 30
     /// The most files that an image's layers may hold together.
     package var entriesMax = 2_000_000
-    /// The memory limit, in bytes, for the names and attributes of one layer's directories, which
-    /// are held until the layer ends.
+    /// The memory limit for one layer's directory metadata, which is buffered until the layer ends.
     package var directoriesSizeBytesMax = 128 << 20
     /// The maximum number of stored images.
     package var imagesMax = 10_000

@@ -5,7 +5,7 @@ import Model
 ///
 /// Not thread-safe. A program that is still running when the stream is released is killed.
 final class ByteStream {
-    /// The hash of all bytes that were fetched.
+    /// The hash of all bytes read from the file or program so far.
     private(set) var hash = BlobHasher()
     /// How many bytes were fetched.
     private(set) var countBytes: UInt64 = 0

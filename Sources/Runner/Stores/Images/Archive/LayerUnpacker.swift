@@ -186,7 +186,7 @@ struct LayerUnpacker: ~Copyable {
     // MARK: Whiteouts
 
     private mutating func hide(_ name: [UInt8], _ entry: TarEntry) throws(ImageError) {
-        // The lowest layer has nothing below it to hide.
+        // Ignore whiteouts in the lowest layer: there is nothing below it to hide.
         guard !isLowest else { return }
         let fresh = fresh
         if name == LayerUnpacker.opaque {

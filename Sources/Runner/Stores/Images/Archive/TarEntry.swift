@@ -1,4 +1,4 @@
-/// One member of a tar archive, with names as bytes: file systems know no encoding.
+/// One entry of a tar archive, with names as bytes, since file systems have no encoding.
 struct TarEntry: Hashable {
     enum Kind: Hashable {
         case regular
@@ -51,7 +51,7 @@ struct TarAttribute: Hashable {
     var value: [UInt8]
 }
 
-/// The rules for paths in archives.
+/// Validates and normalises the paths in tar archives.
 enum TarPath {
     /// The kernel's limit on a path's length, in bytes.
     static let sizeBytesMax = 4_095

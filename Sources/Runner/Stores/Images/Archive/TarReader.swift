@@ -1,10 +1,10 @@
-/// Reads the members of a tar archive: ustar, pax, and GNU's long names and sparse files.
+/// Reads the entries of a tar archive: ustar, pax, and GNU's long names and sparse files.
 ///
 /// It accepts what Go's `archive/tar` accepts, since docker and podman unpack layers with that.
 ///
 /// Source: POSIX.1-2017, "pax", "ustar Interchange Format"; GNU tar's manual, "Basic Tar Format".
 struct TarReader {
-    /// The limit on the total size of the extended headers before one member.
+    /// The limit on the total size of the extended headers before one archive entry.
     static let recordsSizeBytesMax: UInt64 = 1 << 20
 
     private let stream: ByteStream
@@ -23,9 +23,9 @@ struct TarReader {
         self.needsEnd = needsEnd
     }
 
-    /// The next member; `nil` at the end.
+    /// The next archive entry; `nil` at the end.
     ///
-    /// Skips any unread content of the previous member.
+    /// Skips any unread content of the previous entry.
     mutating func next() throws(ImageError) -> TarEntry? {
         guard !hasEnded else { return nil }
         var overrides = TarRecords()
@@ -58,7 +58,7 @@ struct TarReader {
         }
     }
 
-    /// Passes the current member's content to `body`, piece by piece.
+    /// Passes the current archive entry's content to `body`, piece by piece.
     ///
     /// For a sparse file, `seek` gets the offset of each piece; the gaps are zeros.
     mutating func content(
@@ -139,7 +139,7 @@ struct TarReader {
     }
 }
 
-/// The pax and GNU extended headers that override fields of the next member's header.
+/// The pax and GNU extended headers that override fields of the next entry's header.
 struct TarRecords {
     private var texts: [String: [UInt8]] = [:]
     private(set) var attributes: [TarAttribute] = []
@@ -205,7 +205,7 @@ struct TarRecords {
     }
 }
 
-/// The 512 bytes before a member's content.
+/// The 512-byte header before an archive entry's content.
 struct TarHeader {
     let block: [UInt8]
     let type: Character
@@ -295,7 +295,7 @@ struct TarHeader {
 
     private func number(_ range: Range<Int>) -> Int64 { TarHeader.number(block[range]) ?? 0 }
 
-    /// Octal digits, or GNU's binary numbers whose first bit is set.
+    /// Parses a header number: octal digits, or GNU's binary form if the first bit is set.
     static func number(_ field: ArraySlice<UInt8>) -> Int64? {
         guard let first = field.first else { return nil }
         if first & 0x80 != 0 {

@@ -2,7 +2,7 @@
 ///
 /// Source: GNU tar's manual, "Storing Sparse Files": the old GNU format, and pax 0.0, 0.1 and 1.0.
 struct TarSparseMap {
-    /// A run of stored bytes.
+    /// A range of a sparse file whose bytes are stored in the archive.
     struct Extent {
         var offset: UInt64
         var sizeBytes: UInt64
@@ -16,9 +16,9 @@ struct TarSparseMap {
     /// How many blocks of 512 bytes one map may take.
     static let blocksMax = 2_048
 
-    /// Reads the map of the member whose header was just read; `nil` if the file is not sparse.
+    /// Reads the sparse map of the entry whose header was just read; `nil` if it is not sparse.
     ///
-    /// `stored` is the member's byte count, and is reduced by any map that precedes the data.
+    /// `stored` is the entry's byte count, and is reduced by any map that precedes the data.
     static func read(
         _ header: TarHeader, _ records: TarRecords, from stream: ByteStream, stored: inout UInt64
     ) throws(ImageError) -> TarSparseMap? {

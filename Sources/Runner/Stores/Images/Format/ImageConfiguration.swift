@@ -30,7 +30,7 @@ package struct ImageConfiguration: Hashable, Sendable {
     package static let wordsMax = 4_096
     /// The maximum number of labels.
     package static let labelsMax = 4_096
-    /// The longest single word, setting, label or path, in bytes.
+    /// The size limit of one argument, environment variable, label or path, in bytes.
     package static let wordSizeBytesMax = 128 << 10
 
     /// Makes an empty configuration.

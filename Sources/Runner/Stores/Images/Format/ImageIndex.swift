@@ -64,7 +64,7 @@ struct ImageIndex {
                     + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but this "
                     + "node is \(Platform.current)")
         }
-        // Only another image makes the choice ambiguous; copies and other platforms' builds don't.
+        // Only a different image is a rival, not a copy or another platform's build.
         let rivals = fitting.map(\.entry).filter {
             $0.blob.digest != best.entry.blob.digest
                 && ($0.platform.isEmpty

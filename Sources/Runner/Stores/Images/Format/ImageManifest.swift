@@ -96,11 +96,11 @@ package struct ImageManifest: Hashable, Sendable {
 package enum Compression: Hashable, Sendable, CaseIterable {
     /// Uncompressed.
     case none
-    /// gzip.
+    /// Gzip compression.
     case gzip
     /// xz, which image layers never use.
     case xz
-    /// zstd.
+    /// Zstandard compression.
     case zstd
 
     /// Detects the compression from a layer's media type; `nil` if unsupported.

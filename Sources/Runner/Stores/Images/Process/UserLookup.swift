@@ -1,6 +1,6 @@
 /// The numeric user and groups that a process runs as.
 package struct ProcessUser: Hashable, Sendable {
-    /// The user.
+    /// The user ID.
     package var user: UInt32
     /// The primary group.
     package var group: UInt32
@@ -29,7 +29,7 @@ package struct ProcessUser: Hashable, Sendable {
 ///
 /// Source: the behaviour of docker (opencontainers/runc, `libcontainer/user`).
 package struct UserLookup: Sendable {
-    /// The most bytes read from each file; the rest is ignored.
+    /// The most bytes read from `/etc/passwd` or `/etc/group`; the rest is ignored.
     package static let fileSizeBytesMax = 4 << 20
     /// The most groups that a user has; the kernel allows 65,536.
     package static let groupsMax = 1_024

@@ -58,7 +58,7 @@ final class RegistryPull {
                 try skopeo.manifest(of: source, options: access.map { "--\($0)" })
             }
             let index = try ImageIndex(bytes, limits: limits)
-            // Not an index but a manifest; skopeo checks its digest when it copies it.
+            // Without entries this is a manifest, not an index; skopeo verifies it while copying.
             guard !index.entries.isEmpty else { return (source, bytes) }
             guard digest == nil || digest == ImageDigest(of: bytes) else {
                 throw ImageError(

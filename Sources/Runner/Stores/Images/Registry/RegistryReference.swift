@@ -31,7 +31,7 @@ package struct RegistryHost: Hashable, Sendable, LosslessStringConvertible {
     /// The registry for short names unless the operator sets another.
     package static let dockerHub = RegistryHost(checked: ImageName.dockerHub)
 
-    /// Reads a host; `nil` unless it can begin an image name (a dot, a port, or `localhost`).
+    /// Parses a registry host; `nil` unless it has a dot or a port, or is `localhost`.
     package init?(_ description: String) {
         guard !description.contains("/"), let name = ImageName("\(description)/image"),
             name.path == "image", description != "library"

@@ -12,7 +12,7 @@ struct Skopeo {
 
     /// The most that is read of skopeo's errors, in bytes.
     private static let errorsSizeBytesMax = 64 << 10
-    /// How often `watch` is called.
+    /// How often the `watch` callback runs while skopeo is running.
     private static let watchInterval: Duration = .milliseconds(200)
 
     /// Finds the program; `subject` names the image in errors.

@@ -182,8 +182,9 @@ struct ImageCatalog {
         Files.exists("\(unpackedPath(of: image))/\(ImageCatalog.flushedMark)")
     }
 
-    /// Whether an unpacked image is usable: it has the current ID mapping, and was synced or the
-    /// machine has not rebooted since.
+    /// Whether an unpacked image is usable.
+    ///
+    /// It must have the current ID mapping, and be fsynced unless it was unpacked in this boot.
     private func isIntact(_ image: ImageDigest) -> Bool {
         let path = unpackedPath(of: image)
         guard ImageCatalog.isOurs(path) else { return false }

@@ -92,7 +92,7 @@ extension ImageStore {
             }
             options.append("authfile=\(Files.realPath(file))")
         } else {
-            // Otherwise skopeo would use credentials from the daemon user's home.
+            // Without `no-creds`, skopeo would use credentials from the daemon user's home.
             options.append("no-creds")
         }
         if let directory = access.certificatesDirectory {
