@@ -6,19 +6,19 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresMeasuredUse
     /// Claims as many tasks as their reservations allow, before measuring their real use.
     case skipsSlowStart
-    /// Counts the kill of a displaced task as that task's own failure.
+    /// Counts it as a task's own failure when the task is killed to free memory for another.
     case failsDisplacedTasks
     /// Treats all devices as free after a daemon restart.
     case forgetsInheritedDevices
     /// Treats all `--resource` counts as free after a daemon restart.
     case forgetsInheritedCounts
-    /// Omits the outputs when closing a task with the outcome that a lost holder reported.
+    /// Drops a task's outputs when closing it with the outcome reported by a now-lost holder.
     case closesWithoutOutputs
     /// Deletes file trees after their grace period, although a task refers to them.
     case dropsNamedTrees
-    /// Acknowledges a submission's inputs as copied before the copies exist.
+    /// Acknowledges a submission before its inputs have been copied to other nodes.
     case acknowledgesBeforeCopy
-    /// Makes no new copy of a file tree when a holder is lost.
+    /// Makes no new copy of a file tree when a node that stores it is lost.
     case skipsRepair
     /// Runs a task's software whether or not the node has the system files that it needs.
     case ignoresSystemFiles
@@ -34,7 +34,7 @@ package enum NodeMutation: String, MutationSwitch {
     case releasesBeforeCheckpointCopy
     /// Treats the folder of a killed program as a complete checkpoint.
     case trustsKilledPrograms
-    /// Starts from an older checkpoint without saying so.
+    /// Resumes from an older checkpoint without warning the user.
     case hidesCheckpointCaveat
     /// Discards a checkpoint that may be half-written, instead of keeping it for manual restore.
     case discardsDoubtfulFolders
@@ -46,15 +46,15 @@ package enum NodeMutation: String, MutationSwitch {
     case takesUnstartedRanksAsLost
     /// Lets any task use room that is kept for another.
     case givesKeptRoomAway
-    /// Stops tasks for a higher priority, preemptible or not.
+    /// Preempts tasks for a higher-priority task even if they are not preemptible.
     case preemptsAnyTask
     /// Creates a preempting task's container while its victims still run.
     case startsBesideVictims
     /// Preempts another submitter's task without checking the resulting dominant shares.
     case preemptsWithoutShares
-    /// Preempts by dominant share although the submitter's previous preemption has not finished.
+    /// Preempts a task for fair sharing while the same submitter's last preemption is unfinished.
     case preemptsOnStaleShares
-    /// Starts a new chunk whenever any chunk closes, even a stopped or out-of-order one.
+    /// Starts a new chunk whenever any chunk is closed, even if stopped or out of order.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.
     case endsArrayOnFlag
@@ -64,7 +64,7 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresDependencies
     /// Decides a dependency by the parent's reported outcome, before the lock has committed it.
     case trustsReportedEnds
-    /// Fails a task whose parent has not reached this node yet.
+    /// Fails a task when its parent's record has not been replicated to this node yet.
     case takesUnknownParentAsCollected
     /// Starts a task that imports an array's outputs before this node has every chunk's result.
     case importsPartOfOutputs
@@ -146,10 +146,10 @@ package enum NodeMutation: String, MutationSwitch {
     case dropsPromisedResults
     /// Keeps claiming an array's members although they fail at once on this node or GPU.
     case ignoresQuickFailures
-    /// Backs off from a quickly failing array as if this node were at fault, though it fails
-    /// everywhere.
+    /// Backs off from a quickly failing array as if this node were at fault, even if the array
+    /// fails on all nodes.
     case backsOffAlone
-    /// Hands out a GPU that other programs have filled.
+    /// Assigns a GPU to a task although programs outside Magpie occupy it.
     case ignoresBusyGPUs
     /// Claims tasks despite a machine fault that prevents running them.
     case ignoresMachineFaults

@@ -189,7 +189,7 @@ extension DurableStore {
     /// Losses in the task table and the lock are marked by rows with a wrong checksum, so that the
     /// next open detects them.
     static func write(_ image: DurableImage, _ damage: DurableDamage, to path: String) throws {
-        // An earlier start may have been interrupted here.
+        // Remove any files left by an earlier, interrupted rewrite of the database.
         for suffix in suffixes { unlink(path + suffix) }
         let store = try DurableStore(path: path, done: { _ in })
         var marked = DurableSpace.allCases.filter {

@@ -94,8 +94,9 @@ package final class DurableStore: @unchecked Sendable {
 
     /// Queues a write, and returns at once.
     ///
-    /// Membership writes are batched for `newsWait`, or until another write. Nothing waits for them
-    /// and peers have the same data, while a forming cluster would cause many tiny commits.
+    /// Membership writes are delayed for `newsWait` or until another write, to avoid many tiny
+    /// commits while a cluster forms. This is safe: nothing waits for them, and peers have the same
+    /// data.
     package func submit(_ changes: [DurableWrite], _ ticket: PersistTicket) {
         let isNews = !changes.isEmpty && changes.allSatisfy { $0.space == .membership }
         guard isNews else { return enqueue { $0.submit(changes, ticket) } }
@@ -107,7 +108,7 @@ package final class DurableStore: @unchecked Sendable {
         if starts { queue.asyncAfter(deadline: .now() + DurableStore.newsWait) { self.commit() } }
     }
 
-    /// Accepts writes again; call it once the core knows of this failure.
+    /// Accepts writes again; call this once the core has been told of `failure`.
     package func resume(after failure: WriteQueue.Failure) {
         enqueue { $0.resume(after: failure) }
     }

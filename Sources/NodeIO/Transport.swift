@@ -4,10 +4,10 @@ package import Model
 package import NIOCore
 import NIOPosix
 
-/// Carries datagrams and frames between nodes; everything happens on one event loop.
+/// Carries datagrams and frames between nodes, all on one event loop.
 ///
-/// Streams are TLS 1.3, and both ends prove their node key before any frame is sent. A sender opens
-/// a stream unless its peer already has. The core verifies each frame by its own signature.
+/// Streams use TLS 1.3, and both ends authenticate with their node key before sending frames. A
+/// sender reuses a stream that its peer opened. The core also verifies each frame's signature.
 package final class Transport: @unchecked Sendable {
     private let loop: any EventLoop
     private let limits: StreamLimits
@@ -20,7 +20,7 @@ package final class Transport: @unchecked Sendable {
     private var sweeping: RepeatedTask?
     private(set) var blobs: (server: BlobServer, client: BlobClient)?
 
-    /// Makes a closed transport; its sockets will live on the loop.
+    /// Makes a transport that is not open yet; its sockets will run on `loop`.
     package init(
         loop: any EventLoop, identity: StreamIdentity, limits: StreamLimits = StreamLimits()
     ) {
@@ -68,9 +68,10 @@ package final class Transport: @unchecked Sendable {
         blobs?.server.serveForwards(with: handler)
     }
 
-    /// Asks a member to connect to one of its tasks; the caller must close the link, on `loop`.
+    /// Asks a node for a TCP connection to a task that it runs; the caller must close it, on
+    /// `loop`.
     ///
-    /// - Throws: `ForwardReply` if the member refuses, and `BlobTransferError`.
+    /// - Throws: `ForwardReply` if the node refuses, and `BlobTransferError`.
     package func forward(
         _ request: ForwardRequest, to address: PeerAddress, of node: NodeID, on loop: any EventLoop
     ) async throws -> ForwardLink {
@@ -78,7 +79,7 @@ package final class Transport: @unchecked Sendable {
         return try await blobs.client.forward(request, to: address, of: node, on: loop)
     }
 
-    /// Opens both sockets on one port; the hooks are called on the event loop.
+    /// Binds the UDP and TCP sockets to one port; the hooks are called on the event loop.
     ///
     /// - Throws: `StartFailure` when the address can't be bound; nothing stays open.
     package func open(_ bind: PeerAddress, hooks: TransportHooks) async throws {
@@ -145,7 +146,7 @@ package final class Transport: @unchecked Sendable {
     }
 
     private func connection(to destination: PeerConnection.Destination) -> PeerConnection? {
-        // No liveness check is needed: a dead connection closes `lossTime` after a send.
+        // Reuse the connection unchecked: a dead one closes by itself within `lossTime` of a send.
         if let peer = peers[destination] { return peer }
         // A connection opened without a node ID, as for a join, may already reach the destination.
         let anybody = PeerConnection.Destination(address: destination.address, node: .none)

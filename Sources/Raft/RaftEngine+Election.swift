@@ -47,7 +47,7 @@ extension RaftEngine {
 
     /// Begins a new term, votes for itself, and requests the other votes.
     ///
-    /// Its own vote counts only once on disk, or a sole voter could lead one term twice.
+    /// Its own vote counts only after reaching the disk, or a sole voter could lead one term twice.
     mutating func campaign(isTransfer: Bool, at now: Instant, emit: (RaftEffect) -> Void) {
         guard term < RaftEngine.termMax, mayCampaign else { return }
         endLeading(emit: emit)
@@ -109,7 +109,7 @@ extension RaftEngine {
         emit: (RaftEffect) -> Void
     ) {
         guard role == .preCandidate else { return }
-        // A grant carries the requested term, so ignore grants from an earlier pre-vote.
+        // A granted pre-vote carries the requested term; ignore one for an earlier request.
         guard
             granted == term + 1 || !isGranted || configuration.mutation.isOn(.countsStalePreVotes)
         else { return }
@@ -167,7 +167,7 @@ extension RaftEngine {
         return role == .leader || leader != nil && now < leaderHeardUntil
     }
 
-    /// Whether a majority of voters satisfy `holds`; a joint configuration needs both majorities.
+    /// Whether a majority of voters satisfy `holds`; during a change, of both old and new voters.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         if configuration.mutation.isOn(.countsJointAsOne) {
             return RaftMembers(voters: members.voters + members.outgoingVoters)

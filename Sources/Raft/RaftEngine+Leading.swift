@@ -161,7 +161,7 @@ extension RaftEngine {
         self.leading?.reads.append(
             RaftLeading.Read(context: context, index: commitIndex, round: round))
         if isOld { return confirmReads(at: now, emit: emit) }
-        // A round in flight cannot confirm later reads, so they wait for the next.
+        // A heartbeat round in flight cannot confirm newer reads; they wait for the next round.
         let isUnderWay = leading.reads.first.map { $0.round <= leading.round } ?? false
         // Stop batching before the read queue fills up.
         let mayGather = patience > .zero && leading.reads.count < configuration.readsMax / 2
@@ -218,7 +218,7 @@ extension RaftEngine {
         finishTransfer(emit: emit)
     }
 
-    /// Tells the transfer target to campaign once it has the whole log.
+    /// Tells the target of a leadership transfer to campaign, once the target has the whole log.
     mutating func finishTransfer(emit: (RaftEffect) -> Void) {
         guard let target = leading?.transferTarget,
             leading?.progress[target]?.matchIndex == log.lastIndex

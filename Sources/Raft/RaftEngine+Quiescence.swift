@@ -7,10 +7,10 @@ import Model
 extension RaftEngine {
     // MARK: The leader
 
-    /// Whether nothing is in flight, and all responsive members have the whole log.
+    /// Whether the leader is idle: all entries are committed and on every responsive member.
     ///
-    /// A missed heartbeat makes this false, so that `LockNode` sends the next one over a stream, in
-    /// the format that older versions read.
+    /// A missed heartbeat makes this false, so that `LockNode` sends the next heartbeat over a
+    /// stream, in the format that older versions read.
     var isSettled: Bool {
         guard let leading, hasCommittedInTerm, commitIndex == log.lastIndex, !members.isJoint,
             leading.change == nil, leading.transferTarget == nil
@@ -22,7 +22,7 @@ extension RaftEngine {
         }
     }
 
-    /// Whether a majority, and every member that is not silent, has answered the last round.
+    /// Whether a majority, including all responsive members, has answered the last heartbeat round.
     private var isRoundAnswered: Bool {
         guard let leading else { return false }
         func hasAnswered(_ peer: NodeID) -> Bool {
@@ -49,7 +49,7 @@ extension RaftEngine {
 
     /// Restores the normal election timeout, and asks a quiescent leader for a heartbeat.
     ///
-    /// The other voters also restore theirs, so that a dead leader is replaced in time.
+    /// The other voters restore their timeouts too, so that a dead leader is replaced in time.
     mutating func doubtLeader(at now: Instant, emit: (RaftEffect) -> Void) {
         guard expectLeaderSoon(at: now) else { return }
         for peer in voterPeers { send(.leaderMissed, to: peer, emit: emit) }

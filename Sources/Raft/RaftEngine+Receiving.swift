@@ -5,7 +5,7 @@ extension RaftEngine {
     mutating func receive(
         _ message: RaftMessage, from sender: NodeID, at now: Instant, emit: (RaftEffect) -> Void
     ) {
-        // After a term above `termMax`, no node could ever campaign again.
+        // Ignore terms above `termMax`: adopting one would prevent all future elections.
         guard sender != id, message.term <= RaftEngine.termMax else { return }
         switch message.content {
         case .preVoteRequest(let lastIndex, let lastTerm):

@@ -12,7 +12,7 @@ extension RaftEngine {
         }
     }
 
-    /// Sends what the peer lacks and was not sent yet, or an empty append as a heartbeat.
+    /// Sends `peer` the entries that it lacks and that are not in flight, or an empty heartbeat.
     mutating func sendAppend(
         to peer: NodeID, isHeartbeat: Bool, emit: (RaftEffect) -> Void
     ) {
@@ -130,7 +130,8 @@ extension RaftEngine {
             progress.inflight = []
         } else if hintIndex < progress.matchIndex, previousIndex == progress.matchIndex {
             // The follower lacks entries that it acknowledged (a rolled-back disk, or a stale
-            // reply), so probe again. Commits stand, and the lock decides if it may still vote.
+            // reply), so probe again. No commit is undone; the lock decides if the follower may
+            // still vote.
             progress.matchIndex = 0
             progress.nextIndex = hintIndex + 1
             progress.isProbing = true
@@ -157,7 +158,7 @@ extension RaftEngine {
             receivedBytes != sent.sentBytes,
             receivedBytes < UInt64(log.snapshot.payload.count)
         else { return }
-        // Fewer bytes than before: the receiver has restarted the transfer.
+        // A lower byte count than before means that the receiver restarted the snapshot transfer.
         if configuration.mutation.isOn(.forgetsRestartedReceivers), receivedBytes < sent.sentBytes {
             return
         }
@@ -170,7 +171,7 @@ extension RaftEngine {
         progress.unansweredHeartbeats = 0
     }
 
-    /// Commits what a majority has on disk, if it is of this term (paper §5.4.2, figure 8).
+    /// Commits the current term's entries that a majority has on disk (paper §5.4.2, figure 8).
     mutating func commitByCounting(at now: Instant, emit: (RaftEffect) -> Void) {
         guard role == .leader, log.lastIndex > commitIndex, let leading else { return }
         let own =

@@ -19,7 +19,7 @@ package struct RaftEngine: Sendable {
     package enum Role: Hashable, Sendable {
         /// Follows a leader, or waits for one.
         case follower
-        /// Asks whether it would be elected; its term has not changed yet.
+        /// Asks for pre-votes, to learn whether it could win an election without raising its term.
         case preCandidate
         /// Asks for votes.
         case candidate
@@ -39,7 +39,7 @@ package struct RaftEngine: Sendable {
     package internal(set) var commitIndex: UInt64
     /// The last entry that was handed to the application.
     package internal(set) var appliedIndex: UInt64
-    /// The members in force: the newest ones in the log, committed or not.
+    /// The current Raft configuration: the newest one in the log, committed or not.
     package internal(set) var members: RaftMembers
 
     var hardState: RaftHardState
@@ -72,7 +72,7 @@ package struct RaftEngine: Sendable {
     /// The first entry that is not compacted away.
     package var firstIndex: UInt64 { log.firstIndex }
 
-    /// The highest term: a node that has reached it cannot campaign, and higher ones are ignored.
+    /// The highest allowed term; a node at this term cannot campaign, and higher terms are ignored.
     package static let termMax = UInt64.max / 2
 
     /// The last entry that is known to be on this node's disk.

@@ -40,24 +40,24 @@ package struct RaftEntry: Hashable, Sendable {
 /// While `outgoingVoters` is not empty the configuration is joint, and every decision needs a
 /// majority of both sets. Learners only receive the log. Source: Raft paper, section 6.
 package struct RaftMembers: Hashable, Sendable {
-    /// The voters, sorted; during a change, the new ones.
+    /// The voters, sorted; during a membership change, the new voters.
     package var voters: [NodeID]
-    /// The voters before the change, sorted; empty unless a change is joint.
+    /// The old voters during a membership change (joint consensus), sorted; otherwise empty.
     package var outgoingVoters: [NodeID]
     /// The nodes that receive the log but do not vote, sorted.
     package var learners: [NodeID]
 
-    /// The most nodes in each list.
+    /// The most nodes in each of `voters`, `outgoingVoters` and `learners`.
     package static let countMax = 64
 
-    /// Makes a set of members; the lists are sorted here, and name each node once.
+    /// Makes a Raft configuration, sorting and deduplicating each list.
     package init(voters: [NodeID], outgoingVoters: [NodeID] = [], learners: [NodeID] = []) {
         self.voters = Set(voters).sorted()
         self.outgoingVoters = Set(outgoingVoters).sorted()
         self.learners = Set(learners).sorted()
     }
 
-    /// Whether a change is under way that needs both majorities.
+    /// Whether a membership change is under way, needing majorities of both old and new voters.
     package var isJoint: Bool { !outgoingVoters.isEmpty }
 
     /// All nodes that get the log, sorted, each once.
@@ -66,12 +66,12 @@ package struct RaftMembers: Hashable, Sendable {
         return Array(Set(voters + outgoingVoters + learners)).sorted()
     }
 
-    /// Whether a node votes, on either side of a change.
+    /// Whether a node is a voter; during a membership change, in the old or the new set.
     package func isVoter(_ node: NodeID) -> Bool {
         voters.contains(node) || outgoingVoters.contains(node)
     }
 
-    /// Whether a majority of voters satisfy `holds`; a joint configuration needs both majorities.
+    /// Whether a majority of voters satisfy `holds`; during a change, of both old and new voters.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         func majority(of nodes: [NodeID]) -> Bool {
             nodes.isEmpty || nodes.count(where: holds) > nodes.count / 2
@@ -81,14 +81,14 @@ package struct RaftMembers: Hashable, Sendable {
 }
 
 extension RaftMembers: WireCodable {
-    /// Writes the three lists.
+    /// Writes the voters, the outgoing voters and the learners.
     package func encode(into writer: inout ByteWriter) {
         for list in [voters, outgoingVoters, learners] {
             writer.list(list) { $1.encode(into: &$0) }
         }
     }
 
-    /// Reads three sorted lists of at most `countMax` nodes each.
+    /// Reads the voters, outgoing voters and learners: sorted lists of at most `countMax` nodes.
     package init(from reader: inout ByteReader) throws(CodecError) {
         var lists: [[NodeID]] = []
         for _ in 0..<3 {

@@ -4,19 +4,20 @@ import Model
 struct RaftLeading: Sendable {
     /// How far a member's log is known to match, and the appends in flight to it.
     struct Progress: Sendable {
-        /// The last entry that the member has on disk.
+        /// The index of the last entry that the follower has on disk.
         var matchIndex: UInt64 = 0
         /// The next entry to send.
         var nextIndex: UInt64
         /// Whether `nextIndex` is a guess, so only one append may be in flight.
         var isProbing = true
-        /// The last index of each unacknowledged append that carried entries.
+        /// For each unacknowledged append with entries, the index of its last entry.
         var inflight: [UInt64] = []
         /// The last heartbeat round that the member answered.
         var answeredRound: UInt64 = 0
         /// How many heartbeats have gone to the member since it last answered anything.
         var unansweredHeartbeats = 0
-        /// The snapshot in transfer: the bytes received, and the round of the part in flight.
+        /// The snapshot being sent: its index, bytes acknowledged, and its last part's heartbeat
+        /// round.
         var snapshot: (index: UInt64, sentBytes: UInt64, round: UInt64)?
 
         /// After this many unanswered heartbeats, a member is sent only heartbeats.
@@ -25,7 +26,7 @@ struct RaftLeading: Sendable {
         /// Whether the member seems down; replication resumes once it answers.
         var isSilent: Bool { unansweredHeartbeats > Progress.unansweredHeartbeatsMax }
 
-        /// Whether the last snapshot part was lost: the member has answered a later round instead.
+        /// Whether the last snapshot part was lost, as shown by a reply to a later heartbeat round.
         var hasLostPart: Bool { snapshot.map { $0.round < answeredRound } ?? false }
     }
 
@@ -45,10 +46,10 @@ struct RaftLeading: Sendable {
     var progress: [NodeID: Progress] = [:]
     /// The current heartbeat round; replies echo it.
     var round: UInt64 = 0
-    /// When the last heartbeat round began; `quiescence` is the pause that this round announced.
+    /// When the last heartbeat round began; `quiescence` is the idle time that it announced.
     var roundBegan: Instant
     var quiescence: Duration = .zero
-    /// The deadline for starting the next round, set by batched reads.
+    /// When the next heartbeat round must start, so that batched reads are confirmed in time.
     var roundDue: Instant?
     /// The first round of the current check-quorum period, which ends at `quorumDeadline`.
     var quorumRound: UInt64 = 0

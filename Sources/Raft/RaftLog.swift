@@ -2,9 +2,9 @@ import Model
 
 /// The application's state at a log index; it replaces the entries up to there.
 package struct RaftSnapshot: Hashable, Sendable {
-    /// The index of the last entry covered; 0 for none.
+    /// The index of the last log entry that the snapshot covers; 0 for an empty snapshot.
     package var index: UInt64
-    /// The term of the last entry covered.
+    /// The term of the last log entry that the snapshot covers.
     package var term: UInt64
     /// The membership as of `index`.
     package var members: RaftMembers
@@ -122,7 +122,7 @@ struct RaftLog {
         return (snapshot.members, snapshot.index)
     }
 
-    /// The members in force at `index`, which must not be compacted away.
+    /// The Raft configuration in effect at `index`, which must not have been compacted.
     func members(at index: UInt64) -> RaftMembers {
         guard index > snapshot.index else { return snapshot.members }
         for entry in entries[..<Int(index - snapshot.index)].reversed() {

@@ -3,12 +3,12 @@
 /// Source: paper §5.4.1. Terms are compared first, since a longer log of an earlier term may lack
 /// entries committed since.
 package struct RaftLogEnd: Hashable, Sendable {
-    /// The term of the leader that made the entry.
+    /// The term of the log's last entry.
     package var term: UInt64
-    /// The entry's index.
+    /// The index of the log's last entry.
     package var index: UInt64
 
-    /// Names the last entry of a log.
+    /// Makes a log end from the last entry's term and index.
     package init(term: UInt64, index: UInt64) {
         self.term = term
         self.index = index

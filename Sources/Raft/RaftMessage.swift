@@ -14,9 +14,11 @@ package struct RaftMessage: Hashable, Sendable {
         case voteRequest(lastIndex: UInt64, lastTerm: UInt64, isTransfer: Bool)
         /// Answers `voteRequest`.
         case voteReply(isGranted: Bool)
-        /// Entries that follow (previousIndex, previousTerm); without entries, a heartbeat. The
-        /// reply echoes `round`, which confirms that the sender was still leader. An idle leader
-        /// may delay the next heartbeat by up to `quiescence`.
+        /// Replicates entries after (`previousIndex`, `previousTerm`); without entries, a
+        /// heartbeat.
+        ///
+        /// The reply echoes `round`, which confirms that the sender was still leader. An idle
+        /// leader may delay the next heartbeat by up to `quiescence`.
         case append(
             previousIndex: UInt64, previousTerm: UInt64, entries: [RaftEntry], commit: UInt64,
             round: UInt64, quiescence: Duration = .zero)
@@ -26,7 +28,7 @@ package struct RaftMessage: Hashable, Sendable {
         ///
         /// The leader should retry from `hintIndex` or earlier.
         case appendReject(previousIndex: UInt64, hintIndex: UInt64, round: UInt64)
-        /// The part at `offset` of a snapshot of `totalBytes` that ends at (index, term).
+        /// Carries the bytes at `offset` of a snapshot whose last entry is (`index`, `term`).
         case snapshot(
             index: UInt64, term: UInt64, members: RaftMembers, offset: UInt64, totalBytes: UInt64,
             chunk: [UInt8], round: UInt64)
@@ -96,7 +98,7 @@ extension RaftMessage: WireCodable {
             writer.byte(Kind.append.rawValue)
             writer.numbers(index, term, commit, round)
             writer.list(entries) { $1.encode(into: &$0) }
-            // Omitted when zero: older versions lack this field.
+            // Omit `quiescence` when it is zero: older versions lack this field.
             if quiescence > .zero { writer.varint(UInt64(clamping: quiescence.nanoseconds)) }
         case .appendReply(let matchIndex, let round):
             writer.byte(Kind.appendReply.rawValue)

@@ -8,9 +8,9 @@ package enum RaftMutation: String, MutationSwitch {
     case votesWithoutLogCheck
     /// Forgets its vote within a term.
     case votesTwice
-    /// Sends its vote before that is on disk.
+    /// Sends its vote before the vote is on disk.
     case votesBeforeDisk
-    /// Leads, as the only voter, before its own vote is on disk.
+    /// As the only voter, becomes leader before its own vote is on disk.
     case leadsOnUnwrittenVote
     /// Begins a term without asking first whether it could win (thesis §9.6).
     case skipsPreVote
@@ -27,17 +27,17 @@ package enum RaftMutation: String, MutationSwitch {
 
     /// Commits an entry of an older term by counting replicas (paper §5.4.2, figure 8).
     case commitsOldTerms
-    /// Counts its own entries before they are on disk.
+    /// Counts the leader's own entries towards a majority before they are on its disk.
     case countsUnpersisted
     /// Acknowledges entries before they are on disk.
     case answersBeforeDisk
     /// Acknowledges its whole log instead of the part that was compared with the leader's.
     case answersLastIndex
-    /// Commits up to the leader's commit index, even entries not matched against its log.
+    /// Adopts the leader's commit index even for entries not yet matched with the leader's log.
     case commitsUnchecked
     /// Truncates its log after every append, even a stale duplicate.
     case truncatesAlways
-    /// Keeps the membership of an overwritten entry (paper §6).
+    /// Keeps using a Raft configuration whose log entry was overwritten (paper §6).
     case keepsLostMembers
 
     // MARK: Snapshots
@@ -57,7 +57,7 @@ package enum RaftMutation: String, MutationSwitch {
     case skipsJoint
     /// Counts one majority over the union of a joint configuration's voters.
     case countsJointAsOne
-    /// Stops campaigning as soon as it is removed, committed or not (thesis §4.2.2).
+    /// Stops campaigning as soon as its removal is in its log, even if uncommitted (thesis §4.2.2).
     case leavesTooEarly
     /// Makes learners voters before they have caught up (thesis §4.2.1).
     case promotesAtOnce
@@ -66,9 +66,9 @@ package enum RaftMutation: String, MutationSwitch {
 
     /// Answers reads without asking a majority.
     case readsUnconfirmed
-    /// Lets answers to an older round confirm a read.
+    /// Lets replies to an earlier heartbeat round confirm a linearizable read.
     case readsWithOldRound
-    /// Reads before an entry of its own term is committed (thesis §6.4).
+    /// Serves reads before an entry of the leader's own term is committed (thesis §6.4).
     case readsBeforeOwnEntry
     /// Transfers leadership to a voter that lacks entries (thesis §3.10).
     case transfersTooEarly

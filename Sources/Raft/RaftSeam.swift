@@ -54,7 +54,7 @@ package enum RaftEffect: Sendable {
     case readDropped(context: UInt64)
     /// The current leader, as far as this node knows.
     case leaderChanged(NodeID?, term: UInt64)
-    /// The members in force have changed.
+    /// The Raft configuration in effect has changed.
     case membersChanged(RaftMembers)
 }
 

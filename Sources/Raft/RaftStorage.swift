@@ -63,12 +63,12 @@ package struct RaftWrite: Hashable, Sendable {
         return min(truncateFrom ?? .max, entries.first?.index ?? .max)
     }
 
-    /// Tells whether both writes are the same.
+    /// Whether two writes are equal.
     package static func == (left: RaftWrite, right: RaftWrite) -> Bool {
         left.durableWrites == right.durableWrites
     }
 
-    /// Hashes what would be written.
+    /// Hashes the value's `durableWrites`.
     package func hash(into hasher: inout Hasher) {
         hasher.combine(durableWrites)
     }
@@ -100,7 +100,7 @@ package struct RaftWrite: Hashable, Sendable {
 package struct RaftImage: Hashable, Sendable {
     /// Term and vote.
     package var hardState: RaftHardState
-    /// The snapshot; `none` when there is none.
+    /// The stored snapshot, or `RaftSnapshot.none` if there isn't one.
     package var snapshot: RaftSnapshot
     /// The entries after the snapshot, without a gap.
     package var entries: [RaftEntry]
@@ -108,10 +108,10 @@ package struct RaftImage: Hashable, Sendable {
     static let hardStateKey: [UInt8] = [1]
     static let snapshotKey: [UInt8] = [2]
 
-    /// The image of an empty disk.
+    /// The Raft state of an empty disk.
     package static let empty = RaftImage(hardState: .initial, snapshot: .none, entries: [])
 
-    /// Makes an image.
+    /// Makes the stored Raft state from its three parts.
     package init(hardState: RaftHardState, snapshot: RaftSnapshot, entries: [RaftEntry]) {
         self.hardState = hardState
         self.snapshot = snapshot
@@ -159,7 +159,7 @@ extension RaftHardState: WireCodable {
     package init(from reader: inout ByteReader) throws(CodecError) {
         let term = try reader.varint(max: RaftEngine.termMax)
         self.init(term: term, vote: try reader.bool() ? try NodeID(from: &reader) : nil)
-        // Older versions did not store this field.
+        // Older versions did not store `leftAtIndex`.
         if reader.remaining > 0 { leftAtIndex = try reader.varint(max: RaftLog.indexMax) }
     }
 }

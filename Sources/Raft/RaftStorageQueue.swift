@@ -2,7 +2,7 @@ import Model
 
 /// Batches one event's disk changes, and holds messages until the changes are durable.
 struct RaftStorageQueue {
-    /// What will be written at the end of the event.
+    /// The pending changes, written to disk once the current event has been handled.
     var write = RaftWrite()
 
     private struct Outstanding {
@@ -16,9 +16,9 @@ struct RaftStorageQueue {
     private var outstanding: [Outstanding] = []
     private var lastTicket = RaftTicket(0)
 
-    /// The first index whose entry may differ on disk; `UInt64.max` for none.
+    /// The first log index whose entry on disk may differ from memory; `UInt64.max` for none.
     ///
-    /// Every pending write counts, since it may remove an entry that a later write restores.
+    /// All pending writes count, since one may remove an entry that a later write restores.
     var firstUnwrittenIndex: UInt64 {
         min(write.firstChangedIndex, outstanding.first?.firstChangedIndex ?? .max)
     }
@@ -28,7 +28,7 @@ struct RaftStorageQueue {
         held.append((message, receiver))
     }
 
-    /// Ends the event: emits at most one write, and the messages that need not wait.
+    /// Emits one event's batched write, if any, and the messages that need not wait for the disk.
     mutating func flush(emit: (RaftEffect) -> Void) {
         if !write.isEmpty {
             enqueue()

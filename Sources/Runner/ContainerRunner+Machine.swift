@@ -16,6 +16,6 @@ extension ContainerRunner {
     /// The user who runs a rootless node; `nil` for root.
     package var rootlessUser: RootlessUser? { configuration.rootlessUser }
 
-    /// What tasks without an image see of the host.
+    /// The host's software that is visible to tasks without an image.
     package var software: HostSoftware { configuration.software }
 }

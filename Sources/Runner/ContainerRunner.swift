@@ -120,7 +120,7 @@ package final class ContainerRunner: @unchecked Sendable {
         timers = [expiry, rotator.makeTimer(running: table.running)]
     }
 
-    /// Opens the images of a data directory; one process at a time.
+    /// Opens a data directory's image store, which only one process may use at a time.
     ///
     /// - Throws: `RunnerError` when its directory can't be used.
     private static func openImages(in dataDirectory: String) throws(RunnerError) -> ImageStore {
@@ -145,7 +145,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The countable resources of this node, and their devices.
     package var inventory: DeviceInventory { devices.inventory }
 
-    /// For each device, the PIDs in the container that holds it; blocks.
+    /// For each device, the PIDs of the container that holds the device; this call blocks.
     package var deviceUsers: [Device: [Int32]] { devices.users }
 
     /// Replaces the inventory; returns each container's devices under their new names.
@@ -302,7 +302,7 @@ package final class ContainerRunner: @unchecked Sendable {
         (table.queuePastCreation(of: id) ?? DispatchQueue(label: "magpie.outputs")).async {
             [self] in
             let paths = paths(id)
-            // Store the log first: it may explain why the outputs do not fit.
+            // Store the log before the outputs: if those are too large, the log may show why.
             let log = logs.store(paths)
             var outputs = work.store(files, paths, limits: runtime.processes.limitEvents(of: paths))
             outputs.log = log
@@ -324,8 +324,8 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Stores the current files of a container's `/work`; returns at once.
     ///
-    /// It stores everything at or below `path`, or else the outputs so far. With `isLending`, a
-    /// kept folder is served through `lentTrees` instead of being stored.
+    /// It stores everything at or below `path`; without a path, the outputs so far. With
+    /// `isLending`, a kept folder is served through `lentTrees` instead of being stored.
     package func snapshot(
         of id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool = false,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
@@ -400,7 +400,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private func start(_ paths: ContainerPaths) {
         let id = paths.id
         sessions.beginInput(paths)
-        // Log followers are likely to connect now.
+        // Tell the log rotator to expect clients that follow the log, now that the program starts.
         rotator.withFollowers { $0.expect(in: id, at: .now, isAwaited: true) }
         do {
             try Files.write([], to: paths.startedMark)
@@ -442,7 +442,7 @@ package final class ContainerRunner: @unchecked Sendable {
             sessions.adopt(paths)
             checkpoints.begin(paths)
             workers.begin(paths)
-            // The container may have ended between the exit file check and the watch.
+            // The container may have exited after the exit file check, but before watching began.
             if Files.exists(paths.exitFile) { enqueue(.exitFileAppeared, id) }
         }
         (found.endCause, found.resumed) = (paths.endCause, Files.written(paths.thawMark))

@@ -1,16 +1,16 @@
 /// Lists which unstarted members of a stopped array count as canceled rather than stopped.
 ///
-/// A member's cancel can race with the array's close and reach only some nodes. The close carries
-/// this list so that all nodes agree.
+/// Canceling an array member can race with closing the array, and reach only some nodes. So the
+/// array's final outcome carries this list, and all nodes agree.
 package struct FinalCancels: Hashable, Sendable {
-    /// The size limit of `text`, which must fit in the outcome's reason beside the array's message.
+    /// The size limit of `text`, which shares the array's `OutcomeReason` with a message.
     package static let sizeBytesMax = 360
 
-    /// The first chunk that the array has not reached.
+    /// The number of the chunk after the last one that ran; only cancels from here on are listed.
     package let start: Int
     /// The canceled chunks at or after `start`, in rising order.
     package private(set) var chunks: [Range<Int>] = []
-    /// The stored form: `start`, then each range's distance from the one before and its length.
+    /// The stored form: `start`, then each range's gap from the previous range and its length.
     package private(set) var text: String
 
     /// Keeps as many of the ascending `canceled` ranges as fit the size limits.

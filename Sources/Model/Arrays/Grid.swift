@@ -1,6 +1,6 @@
 /// The Cartesian product of lists of values; each member of an array gets one combination.
 ///
-/// Member 1 has every first value, and the last list varies fastest, as in nested loops.
+/// Member 1 gets the first value of each list. The last list varies fastest, as in nested loops.
 package struct Grid: Sendable {
     /// Why a grid's text is invalid.
     package struct Invalid: Error {
@@ -21,14 +21,14 @@ package struct Grid: Sendable {
     package private(set) var count = 1
     private var lists: [[Item]] = []
 
-    /// The most parameters.
+    /// The most parameter names in one grid.
     package static let nameCountMax = 32
-    /// The most combinations.
+    /// The most parameter combinations in one grid.
     package static let countMax = 1_000_000
 
-    /// Reads `NAME=VALUES`: texts and rising ranges such as `1-5` or `0-90:10`, separated by commas.
+    /// Parses `NAME=VALUES` settings; values are comma-separated strings or ascending ranges.
     ///
-    /// A backslash before a comma or a hyphen makes that plain text.
+    /// Ranges look like `1-5` or `0-90:10`. A backslash escapes a comma or a hyphen.
     package init(_ settings: [String]) throws(Invalid) {
         guard settings.count <= Self.nameCountMax else {
             throw Invalid(cause: "a grid may have \(Self.nameCountMax) names")
@@ -57,7 +57,7 @@ package struct Grid: Sendable {
         }
     }
 
-    /// A member's values, in the order of `names`; none if the grid has no such member.
+    /// An array member's values, in the order of `names`; empty if `index` is outside the grid.
     package func values(of index: UInt32) -> [String] {
         guard (1...count).contains(Int(index)) else { return [] }
         var (rest, values) = (Int(index) - 1, [String]())
@@ -77,7 +77,7 @@ package struct Grid: Sendable {
         return values.reversed()
     }
 
-    /// A member's values as text, such as `lr=0.1 seed=3`; `nil` if there are none.
+    /// An array member's grid values as text, such as `lr=0.1 seed=3`; `nil` if there are none.
     package func text(of index: UInt32) -> String? {
         let settings = zip(names, values(of: index)).map { "\($0)=\($1)" }
         return settings.isEmpty ? nil : settings.joined(separator: " ")

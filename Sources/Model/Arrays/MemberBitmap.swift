@@ -1,4 +1,4 @@
-/// Some members of one chunk, by their positions in it.
+/// A set of array members within one chunk, identified by their positions in the chunk.
 package struct MemberBitmap: Hashable, Sendable {
     /// The bitmap, six bits per digit; the last digit is not zero.
     private var digits: [UInt8] = []
@@ -8,7 +8,7 @@ package struct MemberBitmap: Hashable, Sendable {
     /// The character for the digit 0; those for 1 to 63 follow it in ASCII.
     private static let zero = UInt8(ascii: "0")
 
-    /// Makes the set of some positions, each within the size of a chunk.
+    /// Makes a set of array members' positions, each less than the maximum chunk size.
     package init(_ positions: some Sequence<Int>) {
         for position in positions {
             precondition(ArraySpec.chunkSizes.contains(position + 1))
@@ -32,7 +32,7 @@ package struct MemberBitmap: Hashable, Sendable {
     /// How many members the set has.
     package var count: Int { digits.reduce(0) { $0 + $1.nonzeroBitCount } }
 
-    /// Whether the member at a position is in the set.
+    /// Whether the array member at `position` in its chunk is in the set.
     package func contains(_ position: Int) -> Bool {
         let (digit, bit) = position.quotientAndRemainder(dividingBy: Self.digitBits)
         return position >= 0 && digit < digits.count && digits[digit] & 1 << bit != 0

@@ -7,7 +7,7 @@ package struct MemberIndices: Hashable, Sendable {
         var first: UInt32
         var step: UInt32
         var count: Int
-        /// How many indices the earlier runs have.
+        /// The number of indices in all preceding ranges.
         var position: Int
 
         var last: UInt32 { first + UInt32(count - 1) * step }
@@ -23,10 +23,10 @@ package struct MemberIndices: Hashable, Sendable {
     /// Makes an empty set.
     package init() {}
 
-    /// Makes the set of a range.
+    /// Makes a set of every `step`th index in `range`.
     package init(_ range: ClosedRange<UInt32>, step: UInt32 = 1) { append(range, step: step) }
 
-    /// Makes the set of indices that are in strictly rising order.
+    /// Makes a set from `indices`, which must be strictly ascending.
     package init(rising indices: some Sequence<UInt32>) {
         for index in indices { append(index...index) }
     }
@@ -81,7 +81,7 @@ package struct MemberIndices: Hashable, Sendable {
         return part
     }
 
-    /// Adds a set that lies above all indices so far.
+    /// Appends `other`, whose indices must all be greater than this set's.
     package mutating func append(contentsOf other: MemberIndices) {
         for run in other.runs { append(run.first...run.last, step: run.step) }
     }
@@ -116,7 +116,7 @@ extension MemberIndices: CustomStringConvertible {
     package var description: String {
         var ranges: [(first: UInt32, last: UInt32, step: UInt32)] = []
         for run in runs {
-            // Print `1-5:4` as `1,5`, so that the 5 can start the next range.
+            // Split a two-index range like `1-5:4` into `1,5`, so 5 can join the next range.
             let parts: [(UInt32, UInt32, UInt32)] =
                 run.count == 2 && run.step > 1
                 ? [run.first, run.last].map { ($0, $0, 1) }
@@ -136,7 +136,7 @@ extension MemberIndices: CustomStringConvertible {
 }
 
 extension MemberIndices: WireCodable {
-    /// Writes each run's distance from the one before, its length and its step.
+    /// Writes each range's gap from the previous range, its length and its step.
     package func encode(into writer: inout ByteWriter) {
         var next: UInt64 = 0
         writer.varint(UInt64(runs.count))
@@ -148,7 +148,7 @@ extension MemberIndices: WireCodable {
         }
     }
 
-    /// Reads a set within the bounds.
+    /// Decodes a set of indices, enforcing the limits on indices and ranges.
     package init(from reader: inout ByteReader) throws(CodecError) {
         var next: UInt64 = 0
         for number in 0..<Int(try reader.varint(max: UInt64(Self.runsMax))) {

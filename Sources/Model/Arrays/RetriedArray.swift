@@ -1,6 +1,6 @@
 /// An ended array that is being retried; the retry inherits its completed members' files.
 package struct RetriedArray: Hashable, Sendable {
-    /// The array.
+    /// The ID of the array that is being retried.
     package var id: TaskID
     /// The array's member count.
     package var memberCount: Int

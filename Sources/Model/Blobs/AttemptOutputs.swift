@@ -5,7 +5,7 @@
 package struct AttemptOutputs: Hashable, Sendable {
     /// The files stored from `/work`; `nil` when there was nothing to store.
     package var files: FileTree?
-    /// A tree that lists the deleted inputs, and the unchanged inputs in `files`; `nil` if none.
+    /// The output marks: a tree listing deleted inputs, and unchanged inputs included in `files`.
     package var marks: FileTree?
     /// The attempt's whole log; `nil` when it is empty or could not be stored.
     package var log: FileTree?
@@ -15,7 +15,7 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failedMembers: MemberBitmap?
     /// Whether there may be output that `log` lacks, because it could not be stored.
     package var isLogUnstored = false
-    /// Whether the outputs were copied from the attempt's row into a cancel outcome that had none.
+    /// Whether these outputs were copied from the attempt's row, as the canceled outcome had none.
     package var isFromRow = false
     /// A message listing output files that one chunk member wrote and a later one overwrote.
     package var overwritten: String?

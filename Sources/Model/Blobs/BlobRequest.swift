@@ -1,6 +1,6 @@
 /// A request on a blob connection; each is answered in order by a `BlobReply`.
 package struct BlobRequest: Hashable, Sendable {
-    /// What the peer is to do.
+    /// The operation that the peer should perform on the blob.
     package enum Operation: UInt8, Sendable {
         /// Send the blob from the offset to its end.
         case read = 1
@@ -10,19 +10,19 @@ package struct BlobRequest: Hashable, Sendable {
 
     /// What the blob is a part of.
     package enum Kind: UInt8, Sendable {
-        /// An image.
+        /// The blob belongs to a container image.
         case image = 1
-        /// A file tree.
+        /// The blob belongs to a file tree.
         case tree = 2
     }
 
-    /// What the peer is to do.
+    /// The operation that the peer should perform on the blob.
     package var operation: Operation
     /// Whether `root` is an image or a file tree.
     package var kind: Kind
-    /// The manifest of the image or tree.
+    /// The manifest digest of the image or tree that the blob belongs to.
     package var root: BlobDigest
-    /// The blob.
+    /// The digest of the requested blob.
     package var blob: BlobDigest
     /// The first byte to send.
     package var offset: UInt64
@@ -68,7 +68,7 @@ extension BlobRequest: WireCodable {
 
 /// The start of the answer to a `BlobRequest`; the blob's bytes follow it.
 package struct BlobReply: Hashable, Sendable {
-    /// How the request went.
+    /// The result of a blob request.
     package enum Status: UInt8, Sendable {
         /// The request succeeded.
         case done = 1
@@ -78,7 +78,7 @@ package struct BlobReply: Hashable, Sendable {
         case failed = 3
     }
 
-    /// How the request went.
+    /// The result of the blob request.
     package var status: Status
     /// How many bytes follow.
     package var followingBytes: UInt64
@@ -100,7 +100,7 @@ extension BlobReply: WireCodable {
         writer.fixed64(followingBytes)
     }
 
-    /// Reads all properties; only the status `done` may be followed by bytes.
+    /// Decodes a blob reply; only one with the status `done` may announce following bytes.
     package init(from reader: inout ByteReader) throws(CodecError) {
         guard let status = Status(rawValue: try reader.byte()) else { throw .malformed }
         self.status = status

@@ -1,12 +1,12 @@
 /// A data set, and the place at which a task sees it.
 package struct DataMount: Hashable, Sendable {
-    /// The set's name.
+    /// The data set's name.
     package var name: String
-    /// A prefix of the version's digest; `nil` asks for the current version.
+    /// A digest prefix that selects the data set's version; `nil` for the current version.
     package var version: String?
     /// The absolute path in the container.
     package var path: String
-    /// The version's files; set at submission, so that all attempts and retries see the same ones.
+    /// The data set's files, fixed at submission so that all attempts and retries see one version.
     package var tree: FileTree?
 
     /// The most data sets of one task.
@@ -29,7 +29,7 @@ extension DataMount: WireCodable {
         tree?.encode(into: &writer)
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes all properties, enforcing their size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         name = try reader.string(max: TaskFilter.nameSizeBytesMax)
         let digits = try reader.string(max: 2 * BlobDigest.sizeBytes)

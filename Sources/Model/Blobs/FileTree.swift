@@ -5,9 +5,9 @@ package typealias BlobDigest = ImageDigest
 package struct FileTree: Hashable, Sendable {
     /// The blob at the root of the tree's manifest.
     package var digest: BlobDigest
-    /// The total size of its files, uncompressed.
+    /// The total uncompressed size of the tree's files.
     package var sizeBytes: UInt64
-    /// How many files, folders and links it has.
+    /// The number of files, folders and links in the tree.
     package var entryCount: UInt64
 
     /// Makes a reference to a tree.
@@ -35,17 +35,17 @@ extension FileTree: WireCodable {
 }
 
 extension BlobDigest {
-    /// The bit-inverted digest, with which a node asks peers for a damaged copy of the tree.
+    /// The bit-inverted digest, used to ask peers whether they hold a damaged copy of the tree.
     ///
-    /// Older releases reply that they do not have it.
+    /// Peers on older releases treat it as an unknown tree.
     package var damagedName: BlobDigest { BlobDigest(bytes.map { ~$0 }) ?? self }
 }
 
 /// A file tree whose blobs are all on this node's disk.
 package struct StoredTree: Hashable, Sendable {
-    /// The tree's root.
+    /// The digest of the tree's root blob.
     package var digest: BlobDigest
-    /// The disk space of its blobs, some of which other trees may share.
+    /// The disk space used by the tree's blobs, some of which other trees may share.
     package var diskBytes: UInt64
     /// Changes each time the tree is stored, so that a stale `BlobCommand.drop` is ignored.
     package var serial: UInt64

@@ -1,6 +1,6 @@
 /// The `/work` of an ended attempt, kept on its node until the core allows its removal.
 package struct KeptFolder: Hashable, Sendable {
-    /// The attempt.
+    /// The attempt whose `/work` was kept.
     package var id: ContainerID
     /// The size of the new and changed files, excluding holes in sparse files.
     package var sizeBytes: UInt64

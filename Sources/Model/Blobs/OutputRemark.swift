@@ -1,10 +1,10 @@
 /// A warning that an attempt's results differ from a local run's; the exit code is unaffected.
 package struct OutputRemark: Hashable, Sendable {
-    /// The causes; the raw values are part of the API.
+    /// The kinds of remark; the raw values are part of the API.
     package enum Cause: String, Hashable, Sendable, CaseIterable {
-        /// The kernel killed a process for lack of memory, and the program did not fail.
+        /// The OOM killer killed one of the task's processes, but the program did not fail.
         case memoryKill = "memory_kill"
-        /// A leftover background process was killed while busy, or while writing a file.
+        /// A leftover background process was killed while it was still computing or writing a file.
         case killedWriter = "killed_writer"
         /// There are new files outside `/work`.
         case strayFiles = "stray_files"
@@ -18,7 +18,7 @@ package struct OutputRemark: Hashable, Sendable {
         case processLimit = "process_limit"
         /// A project's task left new files in its home folder, outside any `--home-path`.
         case homeFiles = "home_files"
-        /// A project's task left new files in the home's dot folders, such as `.config`.
+        /// A project's task left new files in dot folders of its home folder, such as `.config`.
         case homeSettings = "home_settings"
         /// The task created, changed or deleted files in a data set.
         case dataChanges = "data_changes"
@@ -40,9 +40,9 @@ package struct OutputRemark: Hashable, Sendable {
         }
     }
 
-    /// The cause.
+    /// The kind of difference that the remark warns about.
     package let cause: Cause
-    /// The paths or names, for display; empty if there are none, or they did not fit.
+    /// The paths or names that the remark is about; empty if there are none, or no space for them.
     package let detail: String
 
     /// Describes a remark.

@@ -9,7 +9,7 @@ package struct SystemPython {
         version = path.dropFirst(start.count).prefix { $0.isNumber || $0 == "." }
     }
 
-    /// Advice on copying the active environment to one that includes its own Python.
+    /// Advice on recreating the user's virtual environment with its own Python interpreter.
     package var remedy: String {
         "use an environment that brings its own Python (with uv: uv venv --managed-python -p \(version) "
             + ".venv-uv && uv pip freeze | uv pip install -p .venv-uv -r - && . .venv-uv/bin/activate)"

@@ -1,12 +1,12 @@
-/// The files of a task: what it finds in `/work`, and what is kept of that folder when it ends.
+/// A task's files: the inputs placed in `/work`, and which outputs are stored when the task ends.
 package struct TaskFiles: Hashable, Sendable {
     /// What `/work` holds at the start; `nil` for an empty folder.
     package var inputs: FileTree?
     /// Glob patterns, relative to `/work`, of the files to keep; empty for all new and changed ones.
     package var downloads: [String]
-    /// The name in `/work` of the command's local program, which was uploaded as a fallback.
+    /// The name in `/work` of an uploaded copy of the command's program, used as a fallback.
     ///
-    /// It runs only if the container lacks the command. Otherwise the task runs without files.
+    /// If the container has the program itself, that one runs, and the task runs without files.
     package var fallbackProgram: String?
     /// Parents' outputs, unpacked with the inputs; a later import wins a name conflict.
     ///
@@ -32,38 +32,45 @@ package struct TaskFiles: Hashable, Sendable {
 
 /// The files deleted by a parent task that ran with `--delete`.
 ///
-/// A dependent task's uploaded copies are omitted too, unless edited after the parent's submission.
+/// They are also left out of a dependent task's uploaded inputs, unless the user edited them after
+/// the parent was submitted.
 package struct ImportedDeletions: Hashable, Sendable {
     /// The `AttemptOutputs.marks` of all the parent's chunks or ranks, even those without files.
     package var marks: Set<BlobDigest> = []
-    /// The parent's `TaskFiles.downloads`; if not empty, only matching deletions apply.
+    /// The parent's `--download` patterns; if there are any, only matching deletions are imported.
     package let patterns: [String]
-    /// Whether the parent submitted this task; its deletions then apply to uploads of any age.
+    /// Whether the parent is the head job that submitted this task.
+    ///
+    /// If so, its deletions also apply to uploaded files that are newer than the parent's
+    /// submission.
     package var isSubmitter = false
 
-    /// Creates deletions limited to `patterns`, with no output marks yet.
+    /// Makes an empty set of a parent's deleted files, limited to paths that match `patterns`.
     package init(patterns: [String]) { self.patterns = patterns }
 }
 
 /// The files that a task imports from the outputs of one parent task.
 package struct ImportedFiles: Hashable, Sendable {
-    /// The parent.
+    /// The parent task whose outputs are imported.
     package var parent: TaskID
     /// The parent's outputs; for an array, one part per chunk that left files, in chunk order.
     ///
     /// For a retried array, the earlier arrays' chunks come first.
     package var parts: [OutputPart]
-    /// The file or folder to import, at the same path; empty for everything.
+    /// The file or folder to import from the parent's outputs, keeping its path; empty for all.
     package var path: String
-    /// If the parent is an array's retry, how many incomplete array members it left out.
+    /// If the parent retries an array, how many unsuccessful array members it did not rerun.
     package var omittedMemberCount = 0
     /// The first notice of overwritten files (`AttemptOutputs.overwritten`) in the parent's chunks.
     package var overwritten: String?
     /// The parent's newest checkpoint, which overrides the same folders in `parts`.
     package var checkpoint: ImportedCheckpoint?
-    /// The parent's deleted files, if it has `--delete` or both tasks are Slurm jobs.
+    /// The files that the parent deleted; set if it has `--delete`, or it and its dependent are
+    /// jobs.
     package var deletions: ImportedDeletions?
-    /// In a project, the tasks whose files the parent started from; the parent's versions win.
+    /// For a project's task, the tasks whose outputs the parent itself imported.
+    ///
+    /// The parent's version of a file overrides theirs.
     package var ancestors: [TaskID]?
 
     /// Describes an import.
@@ -78,7 +85,7 @@ package struct ImportedFiles: Hashable, Sendable {
         Set(parts.compactMap(\.marks)).union(deletions?.marks ?? []).sorted()
     }
 
-    /// The trees of all parts, of their marks, and of the checkpoint.
+    /// The trees to import: the parent's output parts, their output marks, and its checkpoint.
     package var trees: [BlobDigest] {
         parts.map(\.tree) + marks
             + (checkpoint.map { [$0.tree] } ?? [])
@@ -95,7 +102,7 @@ extension TaskFiles: WireCodable {
         if let fallbackProgram { writer.string(fallbackProgram) }
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes all properties, enforcing their size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         inputs = try reader.bool() ? try FileTree(from: &reader) : nil
         downloads = try reader.list(max: TaskFiles.downloadsMax) { (reader) throws(CodecError) in

@@ -2,11 +2,11 @@
 ///
 /// Installed programs hold absolute paths, so each folder keeps its path in the container.
 package struct TaskSoftware: Hashable, Sendable {
-    /// A tree that is mounted read-only.
+    /// An installed folder: a tree that is mounted read-only.
     package struct Folder: Hashable, Sendable {
-        /// Its absolute path in the container, which may lead through `links` or below `/work`.
+        /// The installed folder's absolute container path, possibly via `links` or in `/work`.
         package var path: String
-        /// Its content.
+        /// The installed folder's files.
         package var tree: FileTree
 
         /// Describes a folder.
@@ -17,9 +17,9 @@ package struct TaskSoftware: Hashable, Sendable {
 
     /// A symbolic link that is made in the container.
     package struct Link: Hashable, Sendable {
-        /// Its absolute path, outside the folders.
+        /// The symlink's absolute path, which is outside the installed folders.
         package var path: String
-        /// Where it points.
+        /// The path that the symlink points to.
         package var target: String
 
         /// Describes a link.
@@ -28,9 +28,9 @@ package struct TaskSoftware: Hashable, Sendable {
         }
     }
 
-    /// The folders; none lies inside another.
+    /// The installed folders; none is nested in another.
     package var folders: [Folder] = []
-    /// Symlinks that map the user's local paths to the folders and `/work`, outermost first.
+    /// Symlinks from the user's local paths to the installed folders and `/work`, outermost first.
     package var links: [Link] = []
     /// Directories that are prepended to the container's own `PATH`.
     package var searchPath: [String] = []
@@ -39,7 +39,7 @@ package struct TaskSoftware: Hashable, Sendable {
     /// Absolute paths that the container itself must provide, such as a Python in `/usr`.
     package var systemFiles: [String] = []
 
-    /// The most entries of each list.
+    /// The most entries in each of this type's lists, such as `folders` and `links`.
     package static let countMax = 64
     /// The longest name of an architecture.
     package static let architectureSizeBytesMax = 64
@@ -64,7 +64,7 @@ extension TaskSoftware: WireCodable {
         writer.list(systemFiles) { $0.string($1) }
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes all properties, enforcing their size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         func path(_ reader: inout ByteReader) throws(CodecError) -> String {
             try reader.string(max: TaskFiles.pathSizeBytesMax)

@@ -1,16 +1,16 @@
 /// A sample of a large tree's blobs, used to estimate how much of the tree a node already has.
 ///
-/// Each sample is a blob drawn in proportion to its size. The draw depends on the blob's digest, so
-/// trees that share most of their bytes share most of their samples.
+/// Blobs are drawn with a probability proportional to their size. The draw depends on a blob's
+/// digest, so trees that share most of their bytes share most of their samples.
 ///
 /// Source: Broder, "On the resemblance and containment of documents" (1997), weighted by size.
 package struct TreeSketch: Hashable, Sendable {
-    /// The tree.
+    /// The digest of the sampled tree.
     package var tree: BlobDigest
-    /// The first four bytes of each drawn blob's digest; at most `sampleCount`.
+    /// The first four bytes of each sampled blob's digest; at most `sampleCount` values.
     package var samples: [UInt32]
 
-    /// How many blobs are drawn.
+    /// How many blobs a sketch samples.
     package static let sampleCount = 8
     /// The most sketches of one task: software folders, inputs and array entries.
     package static let countMax = TaskSoftware.countMax + 2

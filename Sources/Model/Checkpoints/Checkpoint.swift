@@ -6,7 +6,7 @@ package struct Checkpoint: Hashable, Sendable {
     package var sequence: UInt64
     /// The folder and its content, with paths relative to `/work`.
     package var tree: FileTree
-    /// When it was stored, by its node's clock.
+    /// When the checkpoint was stored, by the storing node's clock.
     package var time: WallTime
 
     /// The sequence of the checkpoint that is taken when an attempt ends.
@@ -20,12 +20,12 @@ package struct Checkpoint: Hashable, Sendable {
         self.time = time
     }
 
-    /// Whether it was taken when its attempt ended.
+    /// Whether the checkpoint was taken when its attempt ended.
     package var isFinal: Bool { sequence == Checkpoint.finalSequence }
 }
 
 extension Checkpoint: Comparable {
-    /// Orders by token, sequence and digest; the rest only makes the order total.
+    /// Orders by token, sequence and digest; the other fields only break ties.
     package static func < (left: Checkpoint, right: Checkpoint) -> Bool {
         let (one, other) = (left.tree, right.tree)
         return (left.token, left.sequence, one.digest, left.time, one.sizeBytes, one.entryCount)
@@ -63,7 +63,7 @@ package struct CheckpointStart: Hashable, Sendable {
         /// A node that may have recorded a newer checkpoint did not answer.
         case unconfirmed
 
-        /// The wording for users.
+        /// The caveat as a message for users.
         package var message: String {
             switch self {
             case .newestLost: "the newest checkpoint could not be fetched"

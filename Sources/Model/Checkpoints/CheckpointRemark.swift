@@ -1,20 +1,20 @@
 /// What a user should know about a checkpoint that was stored.
 package struct CheckpointRemark: Hashable, Sendable {
-    /// The causes; their raw values are stored.
+    /// The kinds of checkpoint remark; the raw values are persisted.
     package enum Cause: String, Hashable, Sendable, CaseIterable {
         /// Ranks wrote different content to one path, and the lowest rank's was kept.
         case ranksDiffer = "ranks_differ"
         /// A rank ran under an older release, so its files are missing.
         case rankZeroOnly = "rank_zero_only"
-        /// A folder lacks other ranks' files, which were overwritten before they could be read.
+        /// A checkpoint folder lacks some ranks' files, which were overwritten before being read.
         case folderIncomplete = "folder_incomplete"
         /// Live sync stored `/work`, but reused the previous copy of the `--checkpoint` folders.
         case folderKept = "folder_kept"
     }
 
-    /// The cause.
+    /// What the remark about the checkpoint warns of.
     package let cause: Cause
-    /// The path, the nodes or the reason, for display.
+    /// The path, nodes or reason that the remark mentions, for display.
     package let detail: String
 
     /// Describes a remark.

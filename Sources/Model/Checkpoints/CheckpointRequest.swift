@@ -2,29 +2,31 @@
 package struct CheckpointRequest: Hashable, Sendable {
     /// When a checkpoint is taken, which decides how its consistency is checked.
     package enum Occasion: Hashable, Sendable {
-        /// The program runs: wait up to about an interval for a quiet moment.
+        /// The program is running: wait up to about one checkpoint interval for a quiet moment.
         case periodic
-        /// The program has exited with 0: take the folder as it is.
+        /// The program exited with 0, so its checkpoint folder is taken to be consistent.
         case exited
         /// The program exited with 1 to 127, perhaps because a child process was killed.
         case failed
-        /// The program was killed: store the folder only if its last write preceded the stop.
+        /// The program was killed: store the folder only if it was last written before the stop.
         case killed
     }
 
     /// The step to perform; a multi-node task takes each checkpoint in a round of steps.
     package enum Step: Hashable, Sendable {
-        /// Store the folder as a checkpoint.
+        /// Store the folder as a complete checkpoint, not as one rank's part.
         case whole
-        /// Store this rank's folder for merging; with no `round`, record it in the attempt's row.
+        /// Store this rank's checkpoint folder, for rank 0 to merge.
+        ///
+        /// If `round` is `nil`, the stored tree is recorded in the attempt's row.
         case read(round: UInt64?)
-        /// Answer `unchanged` if this rank's folder is unchanged since it was read as `previous`.
+        /// Answer `unchanged` if this rank's checkpoint folder still matches the tree `previous`.
         case confirm(round: UInt64)
         /// Merge the ranks' stored folders into the `previous` checkpoint; only on rank 0.
         case merge(round: UInt64, Parts)
     }
 
-    /// The ranks' trees of one round, all stored on this node.
+    /// The trees of the ranks' checkpoint folders in one round, all in this node's blob store.
     package struct Parts: Hashable, Sendable {
         /// Each rank's stored folder, by rank; `nil` if the rank was lost or never started.
         package var trees: [BlobDigest?]
@@ -43,7 +45,7 @@ package struct CheckpointRequest: Hashable, Sendable {
 
     /// The step to perform.
     package var step = Step.whole
-    /// The folder and the interval.
+    /// The task's checkpoint settings: its folders and interval.
     package var spec: CheckpointSpec
     /// The task's files.
     package var files: TaskFiles
@@ -64,50 +66,50 @@ package struct CheckpointRequest: Hashable, Sendable {
 
 /// The result of a `CheckpointRequest`.
 package enum CheckpointResult: Hashable, Sendable {
-    /// The folder is in the blob store; the tree may be the previous one.
+    /// The checkpoint was stored as this tree, which may equal the previous checkpoint's.
     case stored(FileTree)
     /// The folder is in the blob store, with a warning for the user.
     case storedWithRemark(FileTree, CheckpointRemark)
     /// The folder is in the blob store, but may hold a half-written save.
     case setAside(FileTree, CheckpointFailure)
-    /// The folder is as in the previous tree.
+    /// The checkpoint folder is unchanged since the request's `previous` tree.
     case unchanged
-    /// Nothing was stored.
+    /// The checkpoint was not stored.
     case notStored(CheckpointFailure)
 }
 
 /// Why a checkpoint was not stored or recorded.
 package struct CheckpointFailure: Error, Hashable, Sendable {
-    /// The causes; their raw values are stored.
+    /// Why a checkpoint was not stored; the raw values are persisted.
     package enum Cause: String, Hashable, Sendable, CaseIterable {
         /// The folder is missing, or has no files.
         case empty
-        /// The path is a file or a link.
+        /// The checkpoint path is a file or a symlink, not a folder.
         case notFolder = "not_folder"
         /// A volume or another mount covers the folder.
         case mounted
-        /// The program never stopped writing for long enough.
+        /// The program kept writing to the checkpoint folder, so there was no quiet moment.
         case busy
         /// The program was killed, and may have been writing.
         case interrupted
-        /// The folder exceeds a limit of file trees.
+        /// The checkpoint folder exceeds one of the size limits for file trees.
         case tooLarge = "too_large"
         /// The node's disk or blob store is full.
         case noSpace = "no_space"
-        /// Reading or storing the folder failed for another reason.
+        /// Reading or storing the checkpoint folder failed for a reason that no other case covers.
         case failed
         /// No other node stored a copy.
         case notCopied = "not_copied"
-        /// The store did not answer in time.
+        /// The attempt to store the checkpoint timed out.
         case timedOut = "timed_out"
     }
 
-    /// The cause.
+    /// Why the checkpoint was not stored.
     package let cause: Cause
     /// Details for display, such as a file's name; may be empty.
     package let detail: String
 
-    /// Longer details are cut to this size.
+    /// The maximum size of `detail`, in bytes; longer text is truncated.
     package static let detailSizeBytesMax = 256
 
     /// Describes a failure.

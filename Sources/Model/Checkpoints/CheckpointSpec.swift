@@ -16,11 +16,11 @@ package struct CheckpointSpec: Hashable, Sendable {
 
     /// The folders that the user named, relative to `/work`; see `hasValidFolders`.
     package var folders: [String]
-    /// Whether live sync is on, so that the rest of `/work` is stored too, file by file.
+    /// Whether live sync is on, which also stores each file of `/work` outside `folders`.
     package var hasLiveSync = false
     /// How often changed folders are stored; within `intervals`.
     package var interval: Duration
-    /// The checkpoint that a retry starts from until it has its own.
+    /// The checkpoint that a retried task starts from, until it has taken a checkpoint itself.
     ///
     /// When a container is created, this is set to the checkpoint to restore.
     package var start: Checkpoint?
@@ -33,7 +33,7 @@ package struct CheckpointSpec: Hashable, Sendable {
     package static let foldersMax = 16
     /// The default interval.
     package static let intervalDefault: Duration = .seconds(300)
-    /// The intervals that a task may have.
+    /// The allowed range of checkpoint intervals.
     package static let intervals: ClosedRange<Duration> = .seconds(1) ... .seconds(7 * 86_400)
     /// The most members of a retried array that can resume from a checkpoint.
     package static let memberStartsMax = 1_024
@@ -65,7 +65,7 @@ package struct CheckpointSpec: Hashable, Sendable {
             && !names.contains { $0.count <= 2 && $0.allSatisfy { $0 == dot } }
     }
 
-    /// Whether there is something to store, and each folder is `wholeWork` or lies below it.
+    /// Whether there is something to checkpoint, and every folder is `.` or a path below `/work`.
     package var hasValidFolders: Bool {
         (hasLiveSync || !folders.isEmpty) && folders.count <= Self.foldersMax
             && folders.allSatisfy { $0 == Self.wholeWork || Self.isValid(folder: $0) }
@@ -85,7 +85,7 @@ package struct CheckpointSpec: Hashable, Sendable {
         (start.map { [$0.tree] } ?? []) + memberStarts.map(\.checkpoint.tree)
     }
 
-    /// Returns an array's settings as they apply to one member.
+    /// Returns an array's checkpoint settings for the array member with this index.
     package func ofMember(_ index: UInt32) -> CheckpointSpec {
         var spec = self
         spec.memberStarts = []
@@ -111,7 +111,7 @@ extension CheckpointSpec: WireCodable {
         }
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes all properties, enforcing their size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let single = try reader.string(max: TaskFiles.pathSizeBytesMax)
         folders = [single]
@@ -134,7 +134,7 @@ extension CheckpointSpec: WireCodable {
 }
 
 extension FieldFormat<CheckpointSpec?> {
-    /// The wire format of a checkpoint spec; rejects a spec whose `isSingleFolder` differs.
+    /// The field format for a checkpoint spec; decoding fails unless it matches `isSingleFolder`.
     static func checkpoint(isSingleFolder: Bool) -> Self {
         Self(
             write: { $0?.encode(into: &$1) },

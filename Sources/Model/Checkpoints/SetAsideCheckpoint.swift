@@ -10,7 +10,7 @@ package struct SetAsideCheckpoint: Hashable, Sendable {
 
     /// The checkpoint that was set aside.
     package var checkpoint: Checkpoint
-    /// Why it was set aside.
+    /// Why the checkpoint is not restored automatically.
     package var cause: Cause
 
     /// How many set-aside checkpoints a task keeps, from its latest attempts.

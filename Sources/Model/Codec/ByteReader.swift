@@ -196,7 +196,7 @@ public struct ByteReader: Sendable {
         return Array(rest())
     }
 
-    /// Makes sure that nothing is left.
+    /// Throws if any bytes remain unread.
     @inlinable
     public func end() throws(CodecError) {
         guard remaining == 0 else { throw .trailingBytes }

@@ -70,7 +70,7 @@ public struct ByteWriter: Sendable {
         written.append(contentsOf: value)
     }
 
-    /// Writes text as the blob of its UTF-8.
+    /// Writes a string as length-prefixed UTF-8.
     @inlinable
     public mutating func string(_ value: String) {
         varint(UInt64(value.utf8.count))
@@ -107,7 +107,7 @@ public struct ByteWriter: Sendable {
         insertSize(sizeBytes, before: start)
     }
 
-    /// Makes room for a size of more than one byte, and writes it.
+    /// Inserts a field's size prefix before `start`, when it needs more than the one reserved byte.
     @usableFromInline
     mutating func insertSize(_ sizeBytes: Int, before start: Int) {
         // Append the size, then move it in front of the content.

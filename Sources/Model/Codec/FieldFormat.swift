@@ -5,7 +5,7 @@ struct FieldFormat<Value>: Sendable {
 }
 
 extension FieldFormat where Value: WireCodable & SendableMetatype {
-    /// The type's own encoding.
+    /// The format that uses the value's own `WireCodable` encoding.
     static var codable: Self {
         Self(
             write: { $0.encode(into: &$1) },

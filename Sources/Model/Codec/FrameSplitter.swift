@@ -4,7 +4,7 @@
 package struct FrameSplitter: Sendable {
     /// An invalid frame size, after which the next frame cannot be located.
     package enum Failure: Error, Equatable, Sendable {
-        /// The size is zero or above the limit.
+        /// A frame's size prefix is zero or exceeds the limit.
         case wrongSize(UInt32)
     }
 

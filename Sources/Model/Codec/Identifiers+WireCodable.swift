@@ -1,8 +1,8 @@
-/// An identifier that is written as its bits.
+/// An identifier whose wire encoding is just its raw bits.
 public protocol WireIdentifier {
-    /// The type of the bits.
+    /// The type of the identifier's raw bits.
     associatedtype Bits
-    /// The bits.
+    /// The identifier's raw bits.
     var value: Bits { get }
     /// Makes an identifier from its bits.
     init(_ value: Bits)

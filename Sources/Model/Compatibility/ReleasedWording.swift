@@ -4,7 +4,7 @@
 extension OutcomeReason.Cause {
     private static let preemption = "preempted for "
 
-    /// The stored wording.
+    /// The cause's text as released versions store it.
     package var text: String {
         switch self {
         case .timedOut(let limit): "used up its run time of \(limit)"
@@ -47,7 +47,9 @@ extension OutcomeReason.Cause {
         }
     }
 
-    /// Parses why a scheduled run was skipped; strictly, since a false match could skip later runs.
+    /// Parses why a scheduled run was skipped.
+    ///
+    /// Matching is strict, since a false match could skip later runs.
     private static func skipped(_ text: String) -> Self? {
         guard
             let skip = OutcomeReason.Skip.allCases.first(where: {
@@ -82,9 +84,9 @@ package enum ReleasedError: Sendable {
     case unknownPath
     /// The API does not know a field of a task's description.
     case unknownField(String)
-    /// The API does not know a field at the top of a request.
+    /// The node's API does not know this top-level field of a request.
     case unknownRequestField(String)
-    /// The API knows none of the fields for the submitter's folder and shell.
+    /// The node's API does not know the `spec.local_*` fields for the submitter's folder and shell.
     case unknownLocalField
 
     /// Whether `message` reports this error.
@@ -114,7 +116,7 @@ package enum AttemptFact: String, Sendable {
     /// Whether `reason` contains this fact.
     package func isSaid(by reason: String) -> Bool { reason.contains(rawValue) }
 
-    /// Splits a reason into its cause and the clause that states this fact.
+    /// Splits `reason` into the clause with this case's wording (`remark`) and the rest (`cause`).
     package func separated(from reason: String, exitCode: Int32?) -> (
         cause: String, remark: String?
     ) {

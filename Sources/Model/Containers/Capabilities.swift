@@ -1,4 +1,4 @@
-/// The capabilities of Linux: which there are, and which a task has.
+/// Lists the Linux capabilities, and determines which of them a task gets.
 package enum Capabilities {
     /// All capability names, by rising number.
     package static let names: [String] = [
@@ -11,7 +11,7 @@ package enum Capabilities {
         "PERFMON", "BPF", "CHECKPOINT_RESTORE",
     ].map { "CAP_" + $0 }
 
-    /// A task's default capabilities: podman's eleven.
+    /// A task's default capabilities, the same eleven as podman's.
     package static let usual: Set<String> = [
         "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL",
         "CAP_NET_BIND_SERVICE", "CAP_SETFCAP", "CAP_SETGID", "CAP_SETPCAP", "CAP_SETUID",

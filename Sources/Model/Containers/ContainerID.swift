@@ -2,7 +2,7 @@
 public struct ContainerID: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The task that the container runs.
     public var task: TaskID
-    /// The claim under which it runs.
+    /// The fencing token of the claim under which the container runs.
     public var token: FencingToken
 
     /// Makes a container identifier.

@@ -7,7 +7,7 @@ package enum ContainerCommand: Hashable, Sendable {
     case start
     /// Send a signal to the program's first process; ignored when it has ended.
     case signal(Int32)
-    /// Send the task's stop signal, else its image's, else SIGTERM; ignored once the program exits.
+    /// Send the stop signal: the task's, else the image's, else SIGTERM. Ignored after the exit.
     case stop(Int32?)
     /// Save why the container is about to be stopped, in case the daemon restarts. A failed write
     /// does not delay the stop.
@@ -35,7 +35,7 @@ package enum ContainerCommand: Hashable, Sendable {
 package enum EndCause: Hashable, Sendable {
     /// A user canceled the task.
     case canceled
-    /// The task used up its run time.
+    /// The task exceeded its timeout.
     case timedOut
     /// The node leaves the cluster: the task goes back into the queue.
     case handedBack
@@ -45,19 +45,19 @@ package enum EndCause: Hashable, Sendable {
     case withdrawn
     /// The lease ended, or another node turned out to hold the claim.
     case forfeited
-    /// The memory shared by tasks without `--memory` ran out; this task used most, so it fails.
+    /// The memory pool of tasks without `--memory` ran out, and this task was its largest user.
     case outOfMemory
     /// The task has no `--memory`, and is requeued to make room for a task that reserves memory.
     case displaced
-    /// The node's disk was nearly full, and this task had written most: it fails.
+    /// The task fails because the node's disk was nearly full, and this task had written the most.
     case filledDisk
-    /// The node had nearly run out of process IDs, and this task had most processes: it fails.
+    /// The task fails because it had the most processes when the node nearly ran out of PIDs.
     case tooManyProcesses
     /// The given task preempts this one, which is requeued without using an attempt.
     case preempted(for: TaskID)
     /// The container is a rank, and rank 0 is ending the attempt.
     case ranksEnded
-    /// The container is a rank whose rank 0 no longer holds the task.
+    /// The container runs a rank, and the task's rank 0 has lost its claim.
     case orphaned
     /// Rank 0 gave up before any rank started: not counted as an attempt.
     case abandoned
@@ -112,8 +112,8 @@ package enum ContainerEvent: Hashable, Sendable {
     /// The runner killed the container to protect other tasks, without waiting for the core;
     /// precedes the end event.
     case killed(because: EndCause)
-    /// The program exited before the stop, which only ended its leftover processes. Precedes the
-    /// end event.
+    /// The program exited by itself; the stop only ended leftover processes. Precedes the end
+    /// event.
     case exitedBeforeStop
     /// The container was frozen or thawed.
     case pause(PauseNews)
@@ -121,8 +121,9 @@ package enum ContainerEvent: Hashable, Sendable {
     case exited(ExitStatus)
     /// The container could not be made or started, and nothing of it runs.
     case failed(ContainerFailure)
-    /// The container's monitor or guard died, or a node fault prevented its creation, as the text
-    /// says. No process or exit status is left.
+    /// The container is gone without an exit status, for the reason in the string.
+    ///
+    /// Its monitor or guard died, or a node fault prevented its creation. No process is left.
     case vanished(String)
     /// The container was not created because the node has no room now, as the text explains.
     /// Neither the task nor the node is at fault.
@@ -133,7 +134,7 @@ package enum ContainerEvent: Hashable, Sendable {
 package enum PauseNews: Hashable, Sendable {
     /// The container has been frozen since this time; repeated after each new guard deadline.
     case frozen(since: Instant)
-    /// The container runs again, or may be running.
+    /// The container was thawed, or may have been.
     case resumed
     /// The container stays frozen despite a resume command.
     case refused
@@ -161,7 +162,7 @@ package struct ContainerFailure: Error, Hashable, Sendable {
 
 /// A container left by an earlier daemon process, found at startup.
 package struct AdoptedContainer: Hashable, Sendable {
-    /// Which attempt it runs.
+    /// The attempt that the container runs.
     package var id: ContainerID
     /// The state found: `created`, `started`, `exited`, `failed` or `vanished`.
     package var state: ContainerEvent
@@ -169,13 +170,13 @@ package struct AdoptedContainer: Hashable, Sendable {
     package var age: Duration?
     /// The total resource usage, if the container has ended and it is known.
     package var usage: ResourceUsage?
-    /// When its program ended, by this machine's clock, when that is known.
+    /// When the container's program ended, by this machine's clock; `nil` if unknown.
     package var ended: WallTime?
     /// Why an earlier daemon was about to end the container, if it was.
     package var endCause: EndCause?
-    /// The devices that it was created with.
+    /// The devices that the container was created with.
     package var devices: [Device] = []
-    /// When it was last thawed, by this machine's clock.
+    /// When the container was last thawed, by this machine's clock.
     package var resumed: WallTime?
 
     /// Makes a report on a found container.

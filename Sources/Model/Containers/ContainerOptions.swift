@@ -5,7 +5,7 @@
 package struct ContainerOptions: Hashable, Sendable {
     /// `USER[:GROUP]`, as names in the container or as numbers; `nil` for root.
     package var user: String?
-    /// The name of the machine that the task sees, 1…64 characters; `nil` for `magpie`.
+    /// The container's hostname, 1…64 characters; `nil` for `magpie`.
     package var hostname: String?
     /// Overrides the image's entrypoint; empty for none, `nil` to keep it.
     package var entrypoint: [String]?
@@ -70,7 +70,7 @@ package struct ContainerOptions: Hashable, Sendable {
     package static let textSizeBytesMax = 4_096
     /// The longest host name that the kernel takes, in bytes.
     package static let hostnameSizeBytesMax = 64
-    /// The host name that stands for the name of the task's node.
+    /// The placeholder hostname that is replaced by the name of the task's node.
     package static let nodeHostname = "@node"
 
     /// Makes the default options.
@@ -98,7 +98,7 @@ package enum NetworkMode: UInt8, Hashable, Sendable {
 package struct TmpfsMount: Hashable, Sendable {
     /// The absolute path in the container.
     package var target: String
-    /// Its size in bytes, 1 or more; `nil` to be limited only by the task's memory.
+    /// The tmpfs size in bytes, 1 or more; `nil` to be limited only by the task's memory.
     package var sizeBytes: UInt64?
 
     /// Makes a mount.
@@ -110,7 +110,7 @@ package struct TmpfsMount: Hashable, Sendable {
 
 /// A per-process resource limit, as `setrlimit` takes it.
 package struct Ulimit: Hashable, Sendable {
-    /// What is limited.
+    /// The resource that is limited.
     package var kind: Kind
     /// The soft limit; `UInt64.max` for none.
     package var soft: UInt64

@@ -1,8 +1,8 @@
 /// A device of a node, which one task at a time may use.
 package struct Device: Hashable, Comparable, Sendable {
-    /// The resource that it counts as, such as `gpu`.
+    /// The named resource that the device provides, such as `gpu`.
     package var resource: String
-    /// Its qualified name in the Container Device Interface, such as `nvidia.com/gpu=0`.
+    /// The device's qualified Container Device Interface (CDI) name, such as `nvidia.com/gpu=0`.
     package var name: String
 
     /// Describes a device.

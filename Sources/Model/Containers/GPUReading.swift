@@ -2,20 +2,20 @@
 package struct GPUReading: Hashable, Sendable {
     /// The GPU.
     package var device: Device
-    /// Its model, such as `A100`.
+    /// The GPU's model, such as `A100`.
     package var model: String
-    /// Its memory, and how much of that is in use, in bytes.
+    /// The GPU's total memory and its used memory, in bytes.
     package var memoryBytes, usedBytes: UInt64?
     /// The GPU's utilization, from 0 to 100.
     package var percent: UInt64?
     /// The GPU's compute processes that belong to no task, for display.
     package var outsiders = ""
-    /// Whether outside processes use so much of the GPU that no task gets it.
+    /// Whether processes outside Magpie use so much of the GPU that it is not given to tasks.
     package var isBusy = false
-    /// The task or chunk that has the GPU.
+    /// The task or chunk to which the GPU is assigned.
     package var holder: TaskID?
 
-    /// The most readings of one node.
+    /// The most GPU readings that one node reports.
     package static let countMax = 256
     /// The longest encoded string, in bytes.
     private static let textSizeBytesMax = 256

@@ -22,11 +22,11 @@ package struct LogCursor: Hashable, Comparable, Sendable {
 
 /// Where a log read starts.
 package enum LogStart: Hashable, Sendable {
-    /// At a cursor from an earlier read, or at the beginning.
+    /// Start reading at this cursor, which is from an earlier read or is the log's beginning.
     case at(LogCursor)
-    /// This many lines before the end, counted in one stream, or in both if `nil`.
+    /// Start this many lines before the log's end, counting one stream's lines, or both if `nil`.
     case lastLines(UInt32, of: LogStream?)
-    /// At this cursor, but at most `newestSizeBytes` before the log's end.
+    /// Start at this cursor, or `newestSizeBytes` before the log's end if that is later.
     case newest(after: LogCursor)
 
     /// How much of a log's end `newest` reads, in bytes of the log's file.
@@ -57,7 +57,7 @@ package struct LogEntry: Hashable, Sendable {
     package var stream: LogStream
     /// When the bytes were read from the program.
     package var time: WallTime
-    /// The bytes as written, the line's end included when there was one.
+    /// The bytes as the program wrote them, including any trailing newline.
     package var bytes: [UInt8]
     /// The offset in the log segment just past this entry.
     package var endOffset: UInt64
@@ -71,7 +71,7 @@ package struct LogEntry: Hashable, Sendable {
     }
 }
 
-/// An excerpt of a container's log; all entries are from the segment of `next`.
+/// An excerpt of a container's log, entirely from the log segment that the cursor `next` is in.
 package struct LogChunk: Hashable, Sendable {
     /// The output, in the order in which it was written.
     package var entries: [LogEntry]
@@ -80,18 +80,18 @@ package struct LogChunk: Hashable, Sendable {
     /// If this is after the requested position, the output in between was rotated away or never
     /// copied.
     package var begin: LogCursor
-    /// Where to go on reading.
+    /// The cursor at which the next read continues.
     package var next: LogCursor
     /// Whether the program has ended and all its output was read.
     package var isEnd: Bool
-    /// Whether the chunk comes from another node's copy of the log's tail.
+    /// Whether this excerpt comes from another node's copy of the log's tail.
     package var isCopy = false
     /// Whether the program may have written more than this log contains.
     ///
     /// Set by the node that answers a client, and never sent to peers.
     package var isCut = false
 
-    /// The most bytes that the entries of one chunk hold together.
+    /// The most bytes of output in one log excerpt.
     package static let sizeBytesMax = 256 << 10
 
     /// Makes a chunk; a `nil` `begin` means that no earlier output is missing.
@@ -106,7 +106,7 @@ package struct LogChunk: Hashable, Sendable {
         self.isCopy = isCopy
     }
 
-    /// Whether output is missing before this excerpt, which was read from `start` on.
+    /// Whether output is missing between `start`, the requested position, and this excerpt.
     package func hasGap(after start: LogStart) -> Bool {
         if case .at(let cursor) = start { begin > cursor } else { false }
     }
@@ -127,7 +127,7 @@ extension LogCursor: WireCodable {
 }
 
 extension LogStart: WireCodable {
-    /// Writes the case, then its values.
+    /// Writes the enum case's tag, then its associated values.
     package func encode(into writer: inout ByteWriter) {
         switch self {
         case .at(let cursor):
@@ -143,7 +143,7 @@ extension LogStart: WireCodable {
         }
     }
 
-    /// Reads the case, then its values.
+    /// Reads the enum case's tag, then its associated values.
     package init(from reader: inout ByteReader) throws(CodecError) {
         switch try reader.byte() {
         case 1: self = .at(try LogCursor(from: &reader))
@@ -160,7 +160,7 @@ extension LogStart: WireCodable {
 }
 
 extension LogChunk: WireCodable {
-    /// Writes the entries, both cursors and the flags.
+    /// Writes a log excerpt's entries, cursors and flags.
     package func encode(into writer: inout ByteWriter) {
         writer.list(entries) { writer, entry in
             writer.byte(entry.stream.rawValue)
@@ -174,7 +174,7 @@ extension LogChunk: WireCodable {
         writer.bool(isCopy)
     }
 
-    /// Reads the entries, both cursors and the flags.
+    /// Reads a log excerpt's entries, cursors and flags.
     package init(from reader: inout ByteReader) throws(CodecError) {
         var left = LogChunk.sizeBytesMax
         let entries = try reader.list(max: LogChunk.sizeBytesMax) { (reader) throws(CodecError) in

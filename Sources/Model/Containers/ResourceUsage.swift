@@ -21,14 +21,14 @@ package struct ResourceUsage: Hashable, Sendable {
 }
 
 extension ResourceUsage: WireCodable {
-    /// Writes four numbers.
+    /// Writes CPU time, peak memory, bytes read and bytes written.
     package func encode(into writer: inout ByteWriter) {
         for number in [cpuMicroseconds, memoryPeakBytes, readBytes, writtenBytes] {
             writer.varint(number)
         }
     }
 
-    /// Reads four numbers.
+    /// Reads CPU time, peak memory, bytes read and bytes written.
     package init(from reader: inout ByteReader) throws(CodecError) {
         cpuMicroseconds = try reader.varint()
         memoryPeakBytes = try reader.varint()
@@ -55,14 +55,14 @@ package struct UsageSample: Hashable, Sendable {
 }
 
 extension UsageSample: WireCodable {
-    /// Writes all numbers.
+    /// Writes the total usage, the current memory and the process count.
     package func encode(into writer: inout ByteWriter) {
         usage.encode(into: &writer)
         writer.varint(memoryBytes)
         writer.varint(UInt64(processCount))
     }
 
-    /// Reads all numbers.
+    /// Reads the total usage, the current memory and the process count.
     package init(from reader: inout ByteReader) throws(CodecError) {
         usage = try ResourceUsage(from: &reader)
         memoryBytes = try reader.varint()

@@ -2,7 +2,7 @@
 ///
 /// Source: OCI image specification, "Descriptors".
 package struct ImageDigest: Hashable, Comparable, Sendable, LosslessStringConvertible {
-    /// The hash.
+    /// The 32 bytes of the SHA-256 hash.
     package let bytes: [UInt8]
 
     /// How long a hash is, in bytes.
@@ -20,7 +20,7 @@ package struct ImageDigest: Hashable, Comparable, Sendable, LosslessStringConver
         self.init(hex: String(description.dropFirst("sha256:".utf8.count)))
     }
 
-    /// Reads the 64 lower-case hexadecimal digits alone.
+    /// Parses 64 lower-case hexadecimal digits, without the `sha256:` prefix.
     package init?(hex: String) {
         guard hex.utf8.count == 2 * ImageDigest.sizeBytes else { return nil }
         var bytes: [UInt8] = []

@@ -137,7 +137,7 @@ extension ImageName: WireCodable {
     /// Writes the stored text.
     package func encode(into writer: inout ByteWriter) { writer.string(storedText) }
 
-    /// Reads the text; throws unless it is a whole name.
+    /// Decodes an image name; throws unless it has the stored form `NAME:TAG`.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let text = try reader.string(max: ImageName.sizeBytesMax)
         guard let name = ImageName(text), name.storedText == text else { throw .malformed }

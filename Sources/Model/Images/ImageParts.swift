@@ -1,21 +1,21 @@
-/// What a node's image store has of an image.
+/// How much of an image is present in a node's image store.
 package enum ImageStock: Hashable, Sendable {
-    /// All parts are present, so containers can be created.
+    /// All of the image's files are present, so containers can be created.
     case complete
-    /// These parts are missing; a fetched manifest may reveal more missing parts.
+    /// These files of the image are missing; fetching a manifest may reveal more.
     case lacks([ImagePart])
 }
 
 /// One of the files that an image consists of.
 package struct ImagePart: Hashable, Sendable {
-    /// The hash of the whole part.
+    /// The digest of this image file's whole content.
     package var digest: ImageDigest
-    /// The part's maximum size, in bytes.
+    /// The maximum size of this image file, in bytes.
     package var sizeBytesMax: UInt64
     /// How many leading bytes this node already has.
     package var presentBytes: UInt64
 
-    /// The maximum size of a manifest, the only part whose size is not known in advance.
+    /// The maximum size of a manifest, the only image file whose size is not known in advance.
     package static let manifestSizeBytesMax: UInt64 = 4 << 20
 
     /// Describes one file of an image.
@@ -26,16 +26,16 @@ package struct ImagePart: Hashable, Sendable {
     }
 }
 
-/// An excerpt of an image's part.
+/// A range of bytes from one of an image's files.
 package struct ImageChunk: Hashable, Sendable {
-    /// The chunk's byte offset in the part.
+    /// The position of these bytes within the image file.
     package var offset: UInt64
-    /// The bytes.
+    /// The excerpt of the image file.
     package var bytes: [UInt8]
-    /// How long the whole part is, in bytes.
+    /// The size of the whole image file, in bytes.
     package var totalBytes: UInt64
 
-    /// The most bytes of one excerpt.
+    /// The maximum size of one transferred excerpt of an image file, in bytes.
     package static let sizeBytesMax = 512 << 10
 
     /// Makes an excerpt.
@@ -54,7 +54,7 @@ extension ImageChunk: WireCodable {
         writer.blob(bytes)
     }
 
-    /// Reads an excerpt that lies within its part.
+    /// Reads an excerpt of an image file, and checks that it lies within the file's size.
     package init(from reader: inout ByteReader) throws(CodecError) {
         offset = try reader.varint()
         totalBytes = try reader.varint()

@@ -3,10 +3,10 @@
 /// A feature is refused until every member has its level, because an older node would close or
 /// collect records that it does not understand.
 package struct FeatureLevel: Hashable, Comparable, Sendable {
-    /// The number on the wire.
+    /// The feature level's number, as sent to peers.
     package var value: UInt32
 
-    /// The level of a node that advertises none.
+    /// The feature level assumed for a node that does not advertise one.
     package static let initial = FeatureLevel(0)
     /// The level that adds task files, stored logs, and dedicated blob connections.
     package static let files = FeatureLevel(1)

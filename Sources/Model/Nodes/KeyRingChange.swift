@@ -44,14 +44,16 @@ package struct KeyRingChange: Hashable, Sendable {
     }
 }
 
-/// A permanent removal of nodes, which invalidates their signatures and the admissions that they
-/// sponsored, except for `spared`.
+/// The permanent removal of nodes from the cluster.
+///
+/// It invalidates their signatures, and the admissions they sponsored of nodes not in `spared`.
 package struct Eviction: Hashable, Sendable {
     /// The evicted nodes, sorted: the one that the operator named and, with a cascade, the nodes
     /// that it sponsored.
     package var nodes: [NodeID]
-    /// The nodes that stay although one of `nodes` sponsored them, sorted; any other admission by
-    /// an evicted node is rejected.
+    /// The sorted nodes that stay members although their sponsor is evicted.
+    ///
+    /// All other admissions signed by an evicted node become invalid.
     package var spared: [NodeID]
     /// The member on which the eviction was requested.
     package var author: NodeID
@@ -80,7 +82,7 @@ extension KeyRingChange: WireCodable {
         kind.encode(into: &writer)
     }
 
-    /// Reads mark and change.
+    /// Reads the change's `mark`, then its `kind`.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let mark = try FencingToken(from: &reader)
         self.init(mark: mark, kind: try Kind(from: &reader))

@@ -34,7 +34,7 @@ package struct MachineFault: Hashable, Sendable {
 
     /// What is wrong.
     package let kind: Kind
-    /// The folder, GPU, peer or firewall concerned; empty if the text did not fit.
+    /// The folder, GPU, peer or firewall that the fault concerns; empty if too long to advertise.
     package let subject: String
 
     /// The most faults that a node advertises.
@@ -58,7 +58,7 @@ package struct MachineFault: Hashable, Sendable {
         }
     }
 
-    /// Reads a list of faults, skipping the kinds of newer versions.
+    /// Reads a list of faults, skipping unknown kinds from newer versions.
     package static func list(from reader: inout ByteReader) throws(CodecError) -> [MachineFault] {
         try reader.list(max: countMax) { (reader) throws(CodecError) -> MachineFault? in
             let (kind, subject) = (try reader.byte(), try reader.string(max: subjectSizeBytesMax))

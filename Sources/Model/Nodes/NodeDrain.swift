@@ -32,7 +32,7 @@ extension NodeDrain: WireCodable {
         if !reason.isEmpty { writer.field(3) { $0.string(reason) } }
     }
 
-    /// Reads to the end of the input, and skips the flags and fields of later versions.
+    /// Decodes a drain from all remaining input, skipping flags and fields of newer versions.
     package init(from reader: inout ByteReader) throws(CodecError) {
         self.init()
         let flags = try reader.byte()

@@ -1,7 +1,7 @@
 extension OutcomeReason {
     /// Why a task or attempt ended, in typed form; the associated strings are only for display.
     package indirect enum Cause: Hashable, Sendable {
-        /// The attempt ran for longer than this limit.
+        /// The attempt exceeded its timeout, given as text such as "60.0 s".
         case timedOut(String)
         /// Memory ran out; the string has the node's details.
         case outOfMemory(String)
@@ -18,7 +18,7 @@ extension OutcomeReason {
         /// A scheduled run is skipped, along with the next `laterRuns` runs.
         case skipped(Skip, laterRuns: UInt64)
 
-        /// The cause of an attempt that ran for longer than a spec allows.
+        /// Makes the cause for an attempt that exceeded the timeout in `spec`.
         package init(timeoutOf spec: TaskSpec) {
             self = .timedOut("\(spec.timeout?.seconds ?? 0) s")
         }
@@ -34,13 +34,13 @@ extension OutcomeReason {
     package enum Skip: String, CaseIterable, Sendable {
         /// The runs were due while the schedule was paused.
         case paused
-        /// An earlier run had not ended.
+        /// The schedule's run was skipped because an earlier run had not ended.
         case overlap
         /// A later run became due before the run could start.
         case missed
         /// The schedule's deadline passed before the run could start.
         case deadline
-        /// The schedule was removed; this covers all later runs.
+        /// The schedule was removed, so this run and all later ones are skipped.
         case removed
     }
 

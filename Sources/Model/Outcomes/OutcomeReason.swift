@@ -1,8 +1,8 @@
-/// Why a task or an attempt ended, and what it left in the blob store.
+/// Why a task or an attempt ended, and which outputs it left in the blob store.
 ///
 /// It is stored as a text followed by extensible fields, each starting with NUL and a letter. The
-/// cause is parsed once. Equality, joins and fingerprints use the raw bytes, so fields from newer
-/// versions survive.
+/// cause is parsed once. Equality, CRDT merges and fingerprints use the raw bytes, so fields from
+/// newer versions survive.
 public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolation {
     /// The longest reason that a record carries.
     package static let sizeBytesMax = 512
@@ -79,10 +79,10 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     /// Whether there is neither a text nor a field.
     package var isEmpty: Bool { bytes.isEmpty }
 
-    /// Whether the reason has text besides its fields.
+    /// Whether the reason has a message text before its encoded fields.
     package var hasText: Bool { bytes.first ?? 0 != 0 }
 
-    /// The stored text, for building another reason; show users `message` instead.
+    /// The reason's raw stored text, for building another reason; for display, use `message`.
     package var text: String { String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self) }
 
     /// The attempt's outputs; fields of a newer version, and malformed ones, are skipped.
@@ -118,9 +118,10 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
     }
 
-    /// The token of rank 0's claim for the attempt in which this rank ran.
+    /// The token of rank 0's claim, identifying the attempt in which a rank ran.
     ///
-    /// The task's outcome also carries it if every rank reported its end in that attempt.
+    /// The whole task's outcome also has this token if all ranks reported their end in that
+    /// attempt.
     package var rankZero: FencingToken? {
         guard let field = fields.last(where: { $0.first == UInt8(ascii: "z") }) else { return nil }
         let parts = String(decoding: field.dropFirst(), as: UTF8.self).split(separator: ":")
@@ -142,7 +143,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         }
     }
 
-    /// The reason for a lost attempt, which keeps this reason's `start` and `rankZero`.
+    /// Makes a lost attempt's reason from `text` and this reason's `start` and `rankZero`.
     package func lost(_ text: String) -> OutcomeReason {
         OutcomeReason(text, start: start, rankZero: rankZero)
     }

@@ -4,11 +4,11 @@
 package struct RankSpec: Hashable, Sendable {
     /// Identifies a rank other than 0, and its task.
     package struct Part: Hashable, Sendable {
-        /// The task.
+        /// The multi-node task that the rank belongs to.
         package var task: TaskID
         /// The task's birth dot, to distinguish a collected task from one not yet received.
         package var birth: BirthDot
-        /// The rank, from 1.
+        /// The rank's number, 1 or more; rank 0 is the task itself.
         package var number: Int
 
         /// Names a rank.
@@ -76,7 +76,7 @@ extension RankSpec: WireCodable {
         part?.birth.encode(into: &writer)
     }
 
-    /// Reads all properties but the roster, within their bounds.
+    /// Decodes all properties except the roster, enforcing their limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         count = Int(try reader.varint(max: UInt64(Self.counts.upperBound)))
         guard Self.counts.contains(count) else { throw .outOfBounds }

@@ -1,6 +1,7 @@
 /// Rank 0's announcement of an attempt's stage and nodes, stored in the task's record.
 ///
-/// Only rank 0 writes it, but any rank may move it to `stopping`. A later attempt or stage wins.
+/// Only rank 0 writes the roster, except that any rank may set the stage to `stopping`. When
+/// replicas merge, the later attempt or stage wins.
 package struct Roster: Hashable, Sendable {
     /// The stages of a multi-node attempt.
     package enum Stage: UInt8, Hashable, Sendable {
@@ -85,7 +86,7 @@ extension Roster: WireCodable {
         writer.byte(overdueCount)
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes a roster, enforcing each field's size limit.
     package init(from reader: inout ByteReader) throws(CodecError) {
         token = try FencingToken(from: &reader)
         guard let stage = Stage(rawValue: try reader.byte()) else { throw .malformed }

@@ -11,7 +11,7 @@ package indirect enum ScheduleRole: Hashable, Sendable {
 }
 
 extension TaskSpec {
-    /// The times and policies, if this is a schedule.
+    /// The `ScheduleSpec`, if this record is a schedule.
     package var schedule: ScheduleSpec? {
         get { if case .schedule(let schedule) = scheduleRole { schedule } else { nil } }
         set { scheduleRole = newValue.map { .schedule($0) } }
@@ -26,7 +26,7 @@ extension TaskSpec {
         }
     }
 
-    /// The local time at which this is due, if it is a scheduled run.
+    /// The local time at which the run is due, if this record is a scheduled run.
     package var due: DueTime? {
         switch scheduleRole {
         case .run(_, _, let minute): DueTime(minute)

@@ -20,7 +20,7 @@ package struct ScheduleSpec: Hashable, Sendable {
     package var deadline: Duration?
     /// The local time of submission; run 1 is the first cron match after it.
     package var start = LocalMinute(0)
-    /// After this time, runs fire twice in the hour that repeats when clocks go back.
+    /// The time from which a run fires twice if its local time repeats because clocks are set back.
     ///
     /// `nil` means never. The node sets it at submission. It needs `FeatureLevel.release3`.
     package var repeatsAfter: WallTime?
@@ -55,7 +55,7 @@ extension ScheduleSpec: WireCodable {
         repeatsAfter?.encode(into: &writer)
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes all properties, enforcing their size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         cron = try reader.string(max: ScheduleSpec.cronSizeBytesMax)
         zone = try reader.string(max: ScheduleSpec.zoneSizeBytesMax)

@@ -8,7 +8,7 @@ package struct ExecOutputBuffer: Sendable {
 
     /// The buffer's capacity; the program blocks when it is full.
     package static let sizeBytesMax = 256 << 10
-    /// The most buffered pieces before the program blocks; each stdout/stderr switch adds one.
+    /// The most buffered pieces before the program blocks; switching output streams starts a piece.
     package static let runsMax = 4_096
 
     /// Makes an empty buffer.

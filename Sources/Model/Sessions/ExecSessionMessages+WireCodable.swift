@@ -1,11 +1,11 @@
 extension ExecSessionKey: WireCodable {
-    /// Writes caller and number.
+    /// Writes the session key: the calling node's ID, then the session number.
     package func encode(into writer: inout ByteWriter) {
         caller.encode(into: &writer)
         writer.varint(number)
     }
 
-    /// Reads caller and number.
+    /// Reads a session key: the calling node's ID, then the session number.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let caller = try NodeID(from: &reader)
         self.init(caller: caller, number: try reader.varint())
@@ -27,7 +27,7 @@ extension TerminalSize: WireCodable {
 }
 
 extension ExecProgram: WireCodable {
-    /// Whether the program is within the decoder's limits.
+    /// Whether this exec program's encoding is within the decoder's size limits.
     package var isReadable: Bool {
         let texts = command + environment + [workingDirectory, user].compactMap { $0 }
         return command.count <= ExecProgram.listCountMax
@@ -47,7 +47,7 @@ extension ExecProgram: WireCodable {
         terminal?.encode(into: &writer)
     }
 
-    /// Reads a program within its bounds.
+    /// Decodes an `ExecProgram`, enforcing its size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         self.init(command: try ExecProgram.texts(from: &reader))
         environment = try ExecProgram.texts(from: &reader)
@@ -68,7 +68,7 @@ extension ExecProgram: WireCodable {
 }
 
 extension ExecSessionCommand: WireCodable {
-    /// Writes the case, then its values.
+    /// Writes the enum case's tag, then its associated values.
     package func encode(into writer: inout ByteWriter) {
         switch self {
         case .open(.program(let program)):
@@ -93,7 +93,7 @@ extension ExecSessionCommand: WireCodable {
         }
     }
 
-    /// Reads a command within its bounds.
+    /// Decodes an `ExecSessionCommand`, enforcing its size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         switch try reader.byte() {
         case 1: self = .open(.program(try ExecProgram(from: &reader)))
@@ -117,7 +117,7 @@ extension ExecSessionReply: WireCodable {
     /// The longest reason for a refusal or a failure, in bytes.
     private static let textSizeBytesMax = 16 << 10
 
-    /// Writes the case, then its values.
+    /// Writes the enum case's tag, then its associated values.
     package func encode(into writer: inout ByteWriter) {
         switch self {
         case .opened(let place):
@@ -152,7 +152,7 @@ extension ExecSessionReply: WireCodable {
         }
     }
 
-    /// Reads an answer within its bounds.
+    /// Decodes an `ExecSessionReply`, enforcing its size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         switch try reader.byte() {
         case 1: self = .opened(inputAt: try reader.varint())

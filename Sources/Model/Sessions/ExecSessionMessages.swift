@@ -1,5 +1,4 @@
-/// Identifies an exec or attach session: a client's connection to a program in a task, through a
-/// node.
+/// Identifies an exec or attach session, which connects a client to a program in a task.
 package struct ExecSessionKey: Hashable, Comparable, Sendable {
     /// The node that relays the client's requests.
     package var caller: NodeID
@@ -41,7 +40,7 @@ package struct ExecProgram: Hashable, Sendable {
     /// The size of the program's terminal; `nil` when it has none.
     package var terminal: TerminalSize?
 
-    /// The largest encoding, in bytes.
+    /// The maximum encoded size of an `ExecProgram`, in bytes.
     package static let sizeBytesMax = 128 << 10
     /// The most arguments, and the most environment settings.
     package static let listCountMax = 1_024
@@ -56,9 +55,9 @@ package struct ExecProgram: Hashable, Sendable {
 
 /// How large a terminal is, in characters.
 package struct TerminalSize: Hashable, Sendable {
-    /// Lines.
+    /// The terminal's height, in lines.
     package var rows: UInt16
-    /// Characters in a line.
+    /// The terminal's width, in characters.
     package var columns: UInt16
 
     /// Makes a size.
@@ -68,9 +67,9 @@ package struct TerminalSize: Hashable, Sendable {
     }
 }
 
-/// A session request to the node that runs the task.
+/// An exec or attach session's request to the node that runs the task.
 ///
-/// Each is idempotent, because input and output carry their offsets.
+/// Every request is idempotent, because input and output carry their stream offsets.
 package enum ExecSessionCommand: Hashable, Sendable {
     /// Open the session. Answered by `opened`.
     case open(ExecSessionTarget)
@@ -85,7 +84,7 @@ package enum ExecSessionCommand: Hashable, Sendable {
     /// The client is gone: end the program, if the session started it. Answered by `done`.
     case close
 
-    /// The most input that one command carries, and the most output that one answer does, in bytes.
+    /// The most bytes of input in one exec session command, or of output in one answer.
     package static let chunkSizeBytesMax = 64 << 10
     /// The longest wait for output.
     package static let readWaitMax: Duration = .seconds(10)
@@ -99,7 +98,7 @@ package enum ExecSessionCommand: Hashable, Sendable {
 package enum ExecSessionReply: Hashable, Sendable {
     /// The session was opened or resumed; input continues at this offset.
     case opened(inputAt: UInt64)
-    /// Output and its end offset; `end` is set once the program's last output is delivered.
+    /// Output, and the offset for the next read; `end` is set with the program's last output.
     case output([ExecSessionOutput], next: UInt64, end: ExecSessionEnd?)
     /// Input up to this offset was accepted; the rest must be sent again.
     case taken(upTo: UInt64)
@@ -125,7 +124,7 @@ package enum ExecSessionRefusal: UInt8, Hashable, Sendable {
 package struct ExecSessionOutput: Hashable, Sendable {
     /// The stream that was written to; always standard output with a terminal.
     package var stream: LogStream
-    /// The bytes.
+    /// The bytes that the program wrote.
     package var bytes: [UInt8]
 
     /// Makes a piece of output.
@@ -139,6 +138,6 @@ package struct ExecSessionOutput: Hashable, Sendable {
 package enum ExecSessionEnd: Hashable, Sendable {
     /// The program exited with this code; 128 + signal if it was killed.
     case exited(Int32)
-    /// The program could not start: 125 our error, 126 not executable, 127 not found.
+    /// The program could not start: 125 (Magpie's error), 126 (not executable) or 127 (not found).
     case failed(ContainerFailure)
 }

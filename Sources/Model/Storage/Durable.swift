@@ -8,7 +8,7 @@ package enum DurableWrite: Hashable, Sendable {
     case deleteRange(DurableSpace, from: [UInt8], to: [UInt8]?)
 }
 
-/// The parts of a node's durable store; the numbers are stored and never change their meaning.
+/// The key spaces of a node's durable store; raw values are on disk, and must keep their meaning.
 package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     /// Key material and genesis record.
     case identity = 1
@@ -76,7 +76,7 @@ package struct DurableImage: Hashable, Sendable {
     /// An empty disk.
     package init() {}
 
-    /// The rows of a space; set them in rising order of their keys.
+    /// The rows of a key space; assigned rows must be sorted by key.
     package subscript(space: DurableSpace) -> [Row] {
         get { spaces[space] ?? [] }
         set { spaces[space] = newValue }

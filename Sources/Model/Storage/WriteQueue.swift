@@ -15,13 +15,13 @@ package struct WriteQueue: Sendable {
     /// A write failure: its reason, and its sequence number in this queue.
     package struct Failure: Error, Hashable, Sendable, CustomStringConvertible {
         fileprivate var number: UInt64
-        /// The reason, in words.
+        /// The failed write's error message.
         package var description: String
     }
 
     /// The result of a batch of writes; report it with `deliver`.
     package struct Answer: Sendable {
-        /// The writes, in order.
+        /// The tickets of the answered writes, in order.
         package var tickets: [PersistTicket]
         /// Why the writes failed; `nil` if they are on disk.
         package var failure: Failure?
@@ -31,13 +31,13 @@ package struct WriteQueue: Sendable {
     package enum Step: Sendable {
         /// Write this batch, then report the result with `finish`.
         case perform([Write])
-        /// Write nothing, and deliver this answer.
+        /// Deliver this answer to the core, without writing to disk.
         case tell(Answer)
     }
 
     private enum Item {
         case write(Write)
-        /// Marks the point in the queue at which the core learned of this failure.
+        /// Marks the queue position at which the core learned of the failure with this number.
         case resume(UInt64)
     }
 
@@ -102,7 +102,7 @@ package struct WriteQueue: Sendable {
         let done = underWay
         underWay = []
         if let error { fail(error) }
-        // With this mutation, the answer was already delivered.
+        // Under the `answersBeforeSync` mutation, these writes were already acknowledged.
         if mutation.isOn(.answersBeforeSync) { return answer([], nil) }
         return answer(done, error == nil ? nil : failure)
     }
@@ -152,6 +152,6 @@ extension WriteQueue.Answer {
 package enum DriverMutation: String, MutationSwitch {
     /// Acknowledges writes before they are on disk, so dependent messages are sent too early.
     case answersBeforeSync
-    /// Performs writes that were asked for before the core knew that earlier ones had failed.
+    /// Performs writes that the core submitted before it learned of an earlier write's failure.
     case goesOnAfterFailure
 }

@@ -18,7 +18,7 @@ package struct CollectedTasks: Sendable {
     /// The number of remembered task IDs.
     package var count: Int { ring.count }
 
-    /// Whether a task is remembered.
+    /// Whether `task` is among the remembered IDs of collected tasks.
     package func contains(_ task: TaskID) -> Bool { members.contains(task) }
 
     /// Remembers a task, evicting the oldest if the set is full.
@@ -35,7 +35,7 @@ package struct CollectedTasks: Sendable {
 }
 
 extension CollectedTasks: Hashable {
-    /// Whether both have the same tasks in the same order.
+    /// Whether two values hold the same task IDs in the same order.
     package static func == (left: CollectedTasks, right: CollectedTasks) -> Bool {
         left.inOrder == right.inOrder
     }

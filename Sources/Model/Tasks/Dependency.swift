@@ -8,9 +8,9 @@ package struct Dependency: Hashable, Sendable {
         case any = 2
         /// The parent failed or was lost.
         case failure = 3
-        /// The parent started or ended; for an array, every chunk did.
+        /// The parent has started or ended; for an array, every chunk has.
         case start = 4
-        /// The parent array ended; each array member runs if the parent's same index succeeded.
+        /// The parent array ended; array member N runs only if the parent's member N succeeded.
         case member = 5
 
         /// Whether a parent with this outcome lets the dependent start.
@@ -25,7 +25,7 @@ package struct Dependency: Hashable, Sendable {
 
     /// The task or array that is waited for.
     package var parent: TaskID
-    /// The parent's birth dot, to detect its collection; the node sets it at submission.
+    /// The parent's birth dot, set at submission, used to detect that the parent was collected.
     package var birth: BirthDot?
     /// The condition that the parent task must meet before the dependent task starts.
     package var condition: Condition
@@ -54,7 +54,7 @@ extension Dependency: WireCodable {
         if let upload { writer.string(upload) }
     }
 
-    /// Reads all properties, within their bounds.
+    /// Decodes all properties, enforcing their size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         parent = try TaskID(from: &reader)
         birth = try reader.bool() ? try BirthDot(from: &reader) : nil

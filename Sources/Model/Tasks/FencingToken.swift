@@ -31,7 +31,7 @@ public struct FencingToken: Hashable, Comparable, Sendable, CustomStringConverti
 /// A copy of the directory on another machine has the same key but a different fingerprint. Equal
 /// fingerprints do not rule out a copy.
 public struct MachineID: Hashable, Sendable {
-    /// A hash of the machine's and directory's identity; zero if unknown.
+    /// A hash that identifies the machine and the data directory; zero if unknown.
     public var value: UInt64
 
     /// Wraps a hash.

@@ -1,12 +1,12 @@
-/// What an admin can limit for each submitter; the numbers are stored and sent.
+/// A quantity that an admin can limit per submitter; the raw values are stored and sent to peers.
 package enum LimitKind: UInt8, CaseIterable, Sendable {
     /// The GPUs that running tasks reserve.
     case gpus = 1
-    /// The thousandths of cores that running tasks reserve.
+    /// The CPU that a submitter's running tasks reserve, in thousandths of a core.
     case cpus = 2
     /// The bytes of memory that running tasks reserve.
     case memory = 3
-    /// The tasks that have not ended.
+    /// The number of a submitter's unfinished tasks.
     case tasks = 4
 
     /// The kind's name on the command line and in the API.
@@ -29,7 +29,7 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// An amount as a command line takes it, such as `0.5` or `128G`; sizes are rounded.
+    /// Formats an amount as a command-line value, such as `0.5` or `128G`; sizes are rounded.
     package func number(_ amount: UInt64) -> String {
         func decimal(thousandths: UInt64) -> String {
             var digits = "\(1_000 + thousandths % 1_000)".dropFirst()
@@ -66,17 +66,17 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
 package enum LimitSetting: Hashable, Sendable {
     /// Not set: the default applies.
     case unset
-    /// There is no limit, whatever the default.
+    /// The submitter has no limit, even if a default limit is set.
     case unlimited
-    /// The most that is allowed, in the unit of its `LimitKind`.
+    /// An upper bound, in the unit of the limit's `LimitKind`.
     case atMost(UInt64)
 }
 
 /// An admin's change of some limits; the others stay as they are.
 package struct LimitChange: Hashable, Sendable {
-    /// Whose limits change; `nil` for the default.
+    /// The submitter whose limits change; `nil` to change the default limits.
     package var submitter: String?
-    /// The new settings.
+    /// The new setting for each kind of limit that changes.
     package var settings: [LimitKind: LimitSetting]
 
     /// Makes a change.

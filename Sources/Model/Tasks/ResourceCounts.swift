@@ -2,9 +2,9 @@
 package struct ResourceCounts: Hashable, Sendable {
     /// The amount of one resource.
     package struct Entry: Hashable, Sendable {
-        /// The resource.
+        /// The resource's name, such as `gpu`.
         package let name: String
-        /// How many there are, 1 or more.
+        /// The number of units of the resource, 1 or more.
         package fileprivate(set) var count: UInt32
     }
 
@@ -37,7 +37,7 @@ package struct ResourceCounts: Hashable, Sendable {
         }
     }
 
-    /// The sum; saturates, since amounts come from peers too.
+    /// Adds the counts, saturating on overflow, since peers may send any amount.
     package static func + (left: ResourceCounts, right: ResourceCounts) -> ResourceCounts {
         var sum = left
         for entry in right.entries {

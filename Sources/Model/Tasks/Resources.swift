@@ -17,7 +17,7 @@ package struct Resources: Hashable, Sendable {
         self.counts = counts
     }
 
-    /// The sum of both amounts; saturates, since amounts come from peers too.
+    /// Adds two amounts, saturating on overflow, since peers may send any amount.
     package static func + (left: Resources, right: Resources) -> Resources {
         let cpu = left.cpuMillis.addingReportingOverflow(right.cpuMillis)
         let memory = left.memoryBytes.addingReportingOverflow(right.memoryBytes)

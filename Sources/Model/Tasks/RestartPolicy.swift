@@ -1,11 +1,11 @@
 /// When a task is run again.
 package enum RestartPolicy: Hashable, Sendable {
-    /// Never, not even when its node is lost: then the task ends as `lost`.
+    /// Never restart; if the task's node is lost, the task ends as `lost`.
     case never
     /// Restart only when the task's node is lost (the default).
     case onNodeLoss
-    /// After node loss, or at most `restartsMax` times after a failure (1 or more; `nil` for no
-    /// limit).
+    /// Restart after node loss, and up to `restartsMax` times (1 or more; `nil`: no limit) on
+    /// failure.
     case onFailure(restartsMax: UInt32?)
     /// Restart whenever an attempt ends, until the task is canceled.
     case always
@@ -17,7 +17,7 @@ package enum PartitionPolicy: String, CaseIterable, Sendable {
     case rerun
     /// The task keeps running, and runs nowhere else until its node is back or forgotten.
     case wait
-    /// The task is frozen when the lease ends, and resumes if its node is back within its patience.
+    /// The task is frozen when the lease ends, and resumes if its node returns within `patience`.
     case pause
 }
 
@@ -47,7 +47,7 @@ package struct AttemptCount: Hashable, Sendable {
         self.failures = failures
     }
 
-    /// The next attempt's count; `end` is `nil` if this attempt never ran.
+    /// Returns the counts updated for an attempt's `end`; unchanged if it never ran (`nil`).
     package func next(after end: AttemptEnd?) -> AttemptCount {
         guard let end else { return self }
         return AttemptCount(
@@ -81,7 +81,7 @@ extension RestartPolicy {
 }
 
 extension RestartPolicy: WireCodable {
-    /// Writes the policy's number, and its limit.
+    /// Writes the policy's tag, and for `onFailure` the restart limit.
     package func encode(into writer: inout ByteWriter) {
         switch self {
         case .never: writer.byte(0)
@@ -108,13 +108,13 @@ extension RestartPolicy: WireCodable {
 }
 
 extension AttemptCount: WireCodable {
-    /// Writes both counts.
+    /// Writes the number of attempts used, then the number of failures.
     package func encode(into writer: inout ByteWriter) {
         writer.varint(UInt64(used))
         writer.varint(UInt64(failures))
     }
 
-    /// Reads both counts.
+    /// Reads the number of attempts used, then the number of failures.
     package init(from reader: inout ByteReader) throws(CodecError) {
         used = try reader.varint32()
         failures = try reader.varint32()

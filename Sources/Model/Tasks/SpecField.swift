@@ -9,7 +9,7 @@ struct SpecField: Sendable {
     let tag: UInt64
     /// Writes tag, size and content, or nothing if the field is omitted.
     let write: @Sendable (UnsafePointer<TaskSpec>, inout ByteWriter) -> Void
-    /// Reads the content.
+    /// Decodes the field's value into a spec.
     let read: @Sendable (inout TaskSpec, inout ByteReader) throws(CodecError) -> Void
 
     /// A field that is written unless `isOmitted` says so.
@@ -57,7 +57,7 @@ struct SpecField: Sendable {
         flag(tag, property, is: true)
     }
 
-    /// A two-valued property, written as the byte 1 if it equals `set`, and else omitted.
+    /// A field for a two-valued property: the byte 1 if the property equals `set`, else omitted.
     static func flag<Value: Equatable & Sendable>(
         _ tag: UInt64, _ property: Property<Value>, is set: Value
     ) -> SpecField {

@@ -5,7 +5,7 @@ public struct TaskID: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The identifier's bits.
     public var value: Wide128
 
-    /// Takes any 128 bits, as found in a record.
+    /// Makes a task ID from any 128 bits, without validation.
     public init(_ value: Wide128) {
         self.value = value
     }
@@ -35,7 +35,7 @@ public struct TaskID: Hashable, Comparable, Sendable, CustomStringConvertible {
     @inlinable
     public static func < (left: TaskID, right: TaskID) -> Bool { left.value < right.value }
 
-    /// Tells whether both are the same.
+    /// Whether two task IDs are equal.
     @inlinable
     public static func == (left: TaskID, right: TaskID) -> Bool { left.value == right.value }
 }

@@ -54,7 +54,7 @@ extension TaskSpec {
     /// The tags of unknown, newer fields that prevent this node from running the task.
     ///
     /// From tag 20 on, even tags must be understood, and odd ones may be ignored. A field whose
-    /// meaning changes gets a new tag. The list is capped, since it is displayed.
+    /// meaning changes gets a new tag. The list's length is capped, since it is shown to users.
     package var fieldsNotUnderstood: [UInt64] {
         var reader = ByteReader(unknownFields)
         var tags: [UInt64] = []

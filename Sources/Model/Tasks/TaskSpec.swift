@@ -18,8 +18,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var volumes: [VolumeMount] = []
     /// When the task is run again.
     package var restart: RestartPolicy = .onNodeLoss
-    /// The most attempts, however they end, 1 or more; `nil` leaves the limit to the restart
-    /// policy.
+    /// The limit (1 or more) on attempts of any outcome; `nil` leaves it to the restart policy.
     package var attemptsMax: UInt32?
     /// What happens when the task's node is cut off from the lock.
     package var onPartition: PartitionPolicy = .rerun
@@ -50,9 +49,9 @@ package struct TaskSpec: Hashable, Sendable {
     package var homePaths: [String] = []
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
-    /// The version of the persistent `~/.cache`; raising it empties the cache, `nil` disables it.
+    /// The generation of the persistent `~/.cache`: a higher one starts empty; `nil` for no cache.
     package var cacheGeneration: UInt32?
-    /// The settings in `environment` that the client added; they are not secret.
+    /// The variables in `environment` that the client added itself; they are not secret.
     package var localVariables: [String] = []
     /// The folder from which a task with files was submitted.
     package var localFolder: String?
@@ -60,7 +59,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var localOptions: [String] = []
     /// The Git commit that `localFolder` had checked out.
     package var localCommit: String?
-    /// Whether tracked files differed from `localCommit`.
+    /// Whether the files tracked by Git differed from `localCommit` at submission.
     package var hasLocalChanges = false
     /// Whether the inputs that the task deletes are removed from the submitter's folder too.
     package var deletesLocally = false
@@ -88,14 +87,15 @@ package struct TaskSpec: Hashable, Sendable {
     package var retried: [RetriedArray] = []
     /// The submitting Unix user or API token name; `nil` if an older version accepted the task.
     package var submitter: String?
-    /// The task or array whose socket submitted this task; only used to explain waits.
+    /// The head job (a task or array) that submitted this task; only used to explain waits.
     package var submittingTask: TaskID?
-    /// Whether the task has an API socket and stems from a submitter with a role above `user`,
-    /// directly or through head jobs.
+    /// Whether the task has an API socket, and its original submitter has a role above `user`.
+    ///
+    /// Tasks that a head job submits count as submitted by the head job's submitter.
     package var hasTrustedSubmitter = false
     /// The Unix user as which the task accesses node files and network; set at submission.
     package var account: UnixAccount?
-    /// Tasks with a higher priority start first; within `priorities`.
+    /// The scheduling priority, in the range `priorities`; higher values start first.
     package var priority: Int32 = 0
     /// Whether the task may be stopped and requeued for a task that takes precedence.
     package var isPreemptible = false
@@ -103,7 +103,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var notBefore: WallTime?
     /// The record's role in a schedule; `nil` if it is not part of one.
     package var scheduleRole: ScheduleRole?
-    /// The storage of `ranks`.
+    /// The heap-allocated backing storage of `ranks`.
     var boxedRanks: BoxedRankSpec?
     /// The container's process and isolation settings.
     package var options = ContainerOptions()
@@ -171,9 +171,9 @@ package struct TaskSpec: Hashable, Sendable {
         .list(135, \.dataHolders, of: .codable, max: dataHoldersMax),
     ]
 
-    /// The default patience.
+    /// The default for how long the cluster waits for a paused attempt.
     package static let patienceUsual: Duration = .seconds(1_800)
-    /// The most patience that a task can have.
+    /// The upper limit on how long the cluster may wait for a paused attempt.
     package static let patienceMax: Duration = .seconds(30 * 86_400)
 
     /// The longest name of a submitter, in bytes.
@@ -229,16 +229,17 @@ package enum RootFilesystem: Hashable, Sendable {
     case host
     /// A directory that exists on every node that takes the task.
     case directory(String)
-    /// An image that any node can fetch from its peers; the name is resolved to a digest at
-    /// submission, so that all attempts run the same image.
+    /// A container image, which any node can fetch from its peers.
+    ///
+    /// The name is resolved to a digest at submission, so that all attempts run the same image.
     case image(ImageName, ImageDigest?)
 
-    /// The path, if this is a directory.
+    /// The directory's path, if the root file system is a directory.
     package var directoryPath: String? {
         if case .directory(let path) = self { path } else { nil }
     }
 
-    /// The name, if this is an image.
+    /// The image's name, if the root file system is an image.
     package var imageName: ImageName? {
         if case .image(let name, _) = self { name } else { nil }
     }

@@ -1,7 +1,7 @@
-/// The limits that the user did not set, and that are therefore not enforced.
+/// The resource limits that the user did not set, and that are therefore not enforced.
 ///
-/// The spec still has default values for them, which are the task's reservation. Older versions do
-/// not know this set, and enforce those values as limits.
+/// The spec still holds default values for those resources, which serve as the task's reservation.
+/// Older versions ignore this option set, and enforce the defaults as limits.
 package struct UnnamedLimits: OptionSet, Hashable, Sendable {
     /// One bit for each limit; unknown bits are kept.
     package let rawValue: UInt8
@@ -17,7 +17,7 @@ package struct UnnamedLimits: OptionSet, Hashable, Sendable {
     package static let memory = UnnamedLimits(rawValue: 2)
     /// No `--pids`: the task may have `pidsLimit` processes and threads.
     package static let pids = UnnamedLimits(rawValue: 4)
-    /// A task submitted without any resource option.
+    /// No limit was set: the task has none of `--cpus`, `--memory` and `--pids`.
     package static let all: UnnamedLimits = [.cpu, .memory, .pids]
 
     /// How many processes and threads a task without `--pids` may have.
@@ -30,9 +30,10 @@ extension TaskSpec {
         unnamedLimits.contains(.pids) ? UnnamedLimits.pidsLimit : pidsMax
     }
 
-    /// How far a measured use exceeds the task's reservation.
+    /// How much the measured `use` exceeds the task's reservation.
     ///
-    /// Zero where the user set a limit: the kernel enforces it, so any excess is noise.
+    /// It is zero for a resource with an explicit limit: the kernel enforces that, so excess is
+    /// noise.
     package func overuse(at use: Resources) -> Resources {
         let excess = use.left(after: resources)
         return Resources(
@@ -41,9 +42,9 @@ extension TaskSpec {
     }
 }
 
-/// What one running container uses now.
+/// The resources that one running container currently uses.
 package struct MeasuredUse: Hashable, Sendable {
-    /// The container.
+    /// The container that was measured.
     package var container: ContainerID
     /// CPU averaged since the previous measurement, and memory without reclaimable cache.
     package var resources: Resources

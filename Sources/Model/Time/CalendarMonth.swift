@@ -23,7 +23,7 @@ package struct CalendarMonth {
         year = era * 400 + yearOfEra + (number <= 2 ? 1 : 0)
     }
 
-    /// The day on which the month begins.
+    /// The month's first day, in days since 1970-01-01.
     package var firstDay: Int {
         let (era, yearOfEra) = (number <= 2 ? year - 1 : year).flooredQuotient(by: 400)
         let march = era * 146_097 + yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 - 719_468

@@ -42,7 +42,7 @@ public struct Instant: Comparable, Hashable, Sendable {
 }
 
 extension Instant? {
-    /// Sets this to the earlier of the two instants; `nil` counts as never.
+    /// Replaces this instant with `other` if that is earlier; `nil` counts as never.
     ///
     /// Deadlines are computed after each event, and this avoids allocating an array each time.
     package mutating func bringForward(to other: Instant?) {

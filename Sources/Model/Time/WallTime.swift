@@ -34,7 +34,7 @@ public struct WallTime: Comparable, Hashable, Sendable, CustomStringConvertible 
         WallTime(milliseconds: left.milliseconds &+ duration.nanoseconds / 1_000_000)
     }
 
-    /// The time from the right one to the left one; negative when the left one is earlier.
+    /// The duration from `right` to `left`; negative if `left` is earlier.
     ///
     /// Never overflows, whatever times a peer sends.
     public static func - (left: WallTime, right: WallTime) -> Duration {

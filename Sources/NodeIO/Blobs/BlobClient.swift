@@ -67,9 +67,10 @@ package final class BlobClient: Sendable {
         }
     }
 
-    /// Asks a member to connect to one of its tasks; the caller must close the new connection.
+    /// Asks a node for a TCP connection to a task that it runs; the caller must close the
+    /// connection.
     ///
-    /// - Throws: `ForwardReply` if the member refuses, and `BlobTransferError`.
+    /// - Throws: `ForwardReply` if the node refuses, and `BlobTransferError`.
     func forward(
         _ request: ForwardRequest, to address: PeerAddress, of node: NodeID, on loop: any EventLoop
     ) async throws -> ForwardLink {

@@ -7,7 +7,7 @@ import NIOPosix
 struct BlobContext: Sendable {
     let limits: BlobLimits
     let handshakeTime: TimeAmount
-    /// Looks up a key's membership by the key's ID, on the node's event loop.
+    /// Looks up a peer's membership status by its key's ID, on the node's event loop.
     let standing: @Sendable (NodeID) -> EventLoopFuture<StreamStanding>
     /// The node's current identity.
     let identity: @Sendable () -> EventLoopFuture<StreamIdentity>

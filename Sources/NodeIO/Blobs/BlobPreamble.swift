@@ -12,7 +12,7 @@ final class BlobPreamble: ChannelInboundHandler {
     enum Role {
         /// The connecting end, which sends the preamble.
         case caller
-        /// The accepting end, which forwards the bytes already read after the preamble.
+        /// The server side, which passes on `alreadyRead`, the bytes that followed the preamble.
         case listener(alreadyRead: ByteBuffer)
     }
 

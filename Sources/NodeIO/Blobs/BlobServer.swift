@@ -148,7 +148,7 @@ final class BlobServer: Sendable {
 
     private func serve(_ socket: BlobSocket, of peer: NodeID) async throws {
         let id = ObjectIdentifier(socket)
-        // Use a longer idle timeout than the peer, so that it never reuses a closing connection.
+        // Wait longer than the peer's idle timeout, so the peer never reuses a closing connection.
         let patience = context.limits.idleTime + context.limits.stallTime
         while true {
             let bytes = try await socket.read(BlobRequest.sizeBytes, patience: patience)

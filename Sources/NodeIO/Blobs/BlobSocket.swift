@@ -1,9 +1,9 @@
 import NIOCore
 
-/// One end of a blob connection, as a stream of bytes for one async task.
+/// One end of a blob connection, as a byte stream for one async reader.
 ///
-/// It stops reading from the network while its task lags behind, and closes when the peer stalls or
-/// stops being a member. Its state belongs to the channel's event loop.
+/// It stops reading from the network while the reader lags behind, and closes when the peer stalls
+/// or stops being a member. Its state is confined to the channel's event loop.
 final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -39,7 +39,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
 
     // MARK: For the task
 
-    /// Reads exactly `count` bytes; fails when none arrives for `patience`, by default the stall time.
+    /// Reads exactly `count` bytes; fails if no data arrives for `patience` (default `stallTime`).
     func read(_ count: Int, patience: TimeAmount? = nil) async throws -> [UInt8] {
         try await channel.eventLoop.flatSubmit { [self] in
             let promise = channel.eventLoop.makePromise(of: [UInt8].self)
@@ -51,7 +51,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
         }.get()
     }
 
-    /// Writes, and waits until the kernel has taken it all.
+    /// Writes `buffer`, and waits until the kernel has accepted all its bytes.
     func write(_ buffer: ByteBuffer) async throws {
         try await channel.eventLoop.flatSubmit { [self] in
             wait = (.now(), limits.stallTime)

@@ -43,7 +43,7 @@ package final class TransferSlots: Sendable {
 
     /// Waits for a free slot.
     ///
-    /// - Throws: `refusal` at once if too many wait already, or after `waitMax`.
+    /// - Throws: `refusal`, at once if too many transfers are waiting, or else after `waitMax`.
     package func take() async throws -> Slot {
         guard await withCheckedContinuation({ enter($0) }) else { throw refusal }
         return Slot(of: self)

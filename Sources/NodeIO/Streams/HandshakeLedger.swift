@@ -3,9 +3,9 @@ import Model
 
 /// Limits incoming TLS handshakes and unauthenticated peers.
 ///
-/// Peers are anonymous during a handshake, so slots are counted per source address. When all are
-/// taken, the source with the most loses its oldest handshake. A flooding source thus loses its own
-/// slots, while a member's handshake is over in milliseconds.
+/// Peers are anonymous during a handshake, so slots are counted per source address. When all slots
+/// are taken, the address holding the most loses its oldest handshake. A flood thus displaces its
+/// own handshakes, while a member's handshake is over in milliseconds.
 struct HandshakeLedger {
     /// A connection's number; later connections have higher ones.
     typealias ID = UInt64
@@ -50,7 +50,7 @@ struct HandshakeLedger {
         from address: PeerAddress, at now: Instant
     ) -> (id: ID, displaced: ID?)? {
         let source = address.source
-        // A source over its own rate limit must not use up the shared one.
+        // Check the per-source rate limit first, so one source cannot exhaust the global limit.
         guard rates.admits(source, at: now), rate.admits(at: now) else { return nil }
         let displaced = makeRoom(for: source)
         lastID += 1

@@ -11,7 +11,7 @@ final class HandshakeWatch: ChannelInboundHandler {
     private var timer: Scheduled<Void>?
     private var hasEnded = false
 
-    /// Calls `ended` once, with a refusal, or with `nil` if the handshake succeeded.
+    /// Makes a handler that calls `ended` once: with `nil` on success, otherwise with a refusal.
     init(
         limit: TimeAmount, speaking protocolName: String = StreamIdentity.protocolName,
         ended: @escaping (StreamRefusal?) -> Void

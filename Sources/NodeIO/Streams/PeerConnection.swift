@@ -36,7 +36,7 @@ final class PeerConnection: @unchecked Sendable {
     private var state = State.idle
     /// Whether this reuses a socket that the peer opened, and that the peer will close.
     private(set) var isLent = false
-    /// The ID of the key that the peer proved in the handshake.
+    /// The ID of the key that the peer authenticated with in the TLS handshake.
     private var key: NodeID?
     private var isRetired = false
     private var waiting: [ByteBuffer] = []
@@ -63,7 +63,7 @@ final class PeerConnection: @unchecked Sendable {
         self.ended = ended
     }
 
-    /// Sends from now on over a connection that the peer opened.
+    /// Switches to sending over `channel`, a connection that the peer opened.
     func answer(on channel: any NIOCore.Channel) {
         isLent = true
         state = .open(channel)

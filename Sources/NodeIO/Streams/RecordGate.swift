@@ -16,7 +16,8 @@ final class RecordGate: ChannelInboundHandler, RemovableChannelHandler {
     /// The first bytes of a TLS ClientHello record; `nil` matches any byte.
     private static let pattern: [UInt8?] = [22, 3, nil, nil, nil, 1]
 
-    /// `handOver` is given what follows the preamble; the channel is closed after it returns.
+    /// Makes a gate that passes the bytes after a `BlobPreamble` to `handOver`, then closes the
+    /// channel.
     init(refuse: @escaping () -> Void, handOver: @escaping (ByteBuffer) -> Void) {
         self.refuse = refuse
         self.handOver = handOver

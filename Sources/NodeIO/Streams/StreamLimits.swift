@@ -20,13 +20,13 @@ package struct StreamLimits: Sendable {
     package var unauthenticatedMax = 64
     /// How long an unauthenticated peer may stay connected.
     ///
-    /// It only needs time to send a join request, since the reply takes another path.
+    /// The peer only needs time to send a join request; the reply does not use this connection.
     package var unauthenticatedTime: TimeAmount = .seconds(10)
     /// How long sent data may stay unacknowledged before the connection is closed.
     ///
-    /// The next frame reconnects. Otherwise, after a long outage, TCP could wait two minutes to
-    /// retransmit, and the lease, which is renewed over streams, would lapse after 20 s. This
-    /// timeout allows five tries, enough for 20% packet loss. It also disconnects a frozen peer
+    /// The next frame then reconnects. Without this timeout, TCP could wait two minutes to
+    /// retransmit after a long outage, and the lease, renewed over streams, would lapse after 20 s.
+    /// The value allows five tries, enough for 20% packet loss. It also disconnects a frozen peer
     /// whose receive buffer is full.
     package var lossTime: TimeAmount = .seconds(5)
     /// How long a connection that this node does not use stays open.

@@ -3,7 +3,7 @@ import Gossip
 import Model
 import NIOCore
 
-/// Manages incoming connections, and sends replies on those whose peer gave its address.
+/// Manages incoming connections, and sends over those whose peer announced its listening address.
 ///
 /// Everything happens on the transport's event loop.
 final class StreamListener: @unchecked Sendable {
@@ -12,7 +12,7 @@ final class StreamListener: @unchecked Sendable {
         let source: PeerAddress
         /// The ID of the key that this node presented in the handshake.
         let shown: NodeID
-        /// The ID of the key that the peer proved in the handshake.
+        /// The ID of the key that the peer authenticated with in the TLS handshake.
         var key: NodeID?
         var lastHeard: NIODeadline
         /// Whether a frame has arrived yet; the first may carry the peer's listening address.
@@ -30,7 +30,7 @@ final class StreamListener: @unchecked Sendable {
     private let hooks: TransportHooks
     private var ledger: HandshakeLedger
     private var connections: [HandshakeLedger.ID: Incoming] = [:]
-    /// The connections of each key, the oldest first.
+    /// The connections of each peer, by the ID of its key, oldest first.
     private var ofKey: [NodeID: [HandshakeLedger.ID]] = [:]
     /// The newest connection of each peer that has sent its listening address.
     private var ofPlace: [PeerConnection.Destination: HandshakeLedger.ID] = [:]
@@ -158,7 +158,7 @@ final class StreamListener: @unchecked Sendable {
 
     // MARK: Answers
 
-    /// Records a peer's listening address; replies to it then use only this connection.
+    /// Records a peer's listening address, so that frames for that address use this connection.
     private func listens(at place: PeerAddress, _ node: NodeID, _ id: HandshakeLedger.ID) {
         let destination = PeerConnection.Destination(address: place, node: node)
         // Stop using the peer's older connection, which may have died unnoticed.
@@ -167,8 +167,9 @@ final class StreamListener: @unchecked Sendable {
         connections[id]?.place = destination
     }
 
-    /// Lets `peer` send on an incoming connection from `destination`, unless the connection is
-    /// about to time out or was authenticated with this node's previous key.
+    /// Lets `peer` send over an incoming connection from `destination`.
+    ///
+    /// It refuses a connection that is about to time out, or that used this node's previous key.
     func lend(
         _ destination: PeerConnection.Destination, to peer: PeerConnection, as own: NodeID
     ) {

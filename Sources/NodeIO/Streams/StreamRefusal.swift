@@ -8,9 +8,9 @@ package enum StreamRefusal: String, Hashable, Sendable, CaseIterable {
     case displaced = "displaced"
     /// The handshake took too long.
     case slowHandshake = "handshake timeout"
-    /// The handshake failed: another version, no certificate, or a signature that is wrong.
+    /// The TLS handshake failed: an unsupported version, no certificate, or a bad signature.
     case failedHandshake = "handshake failed"
-    /// The peer presented a key other than the expected node's.
+    /// The peer authenticated with a key that is not the expected node's.
     case otherKey = "other key"
     /// The peer uses TLS, but not the expected node protocol (ALPN).
     case otherProtocol = "other protocol"

@@ -5,7 +5,7 @@ package import Model
 package struct TransportHooks {
     /// Receives a message's bytes, source and channel.
     package var receive: ([UInt8], PeerAddress, Channel) -> Void
-    /// Looks up a peer's membership by the ID of the key that it proved.
+    /// Looks up a peer's membership status by the ID of the key that it authenticated with.
     package var standing: (NodeID) -> StreamStanding
     /// Reports a rejected stream or frame, for the counters.
     package var refused: (StreamRefusal) -> Void

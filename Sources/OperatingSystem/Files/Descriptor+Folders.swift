@@ -111,7 +111,7 @@ extension stat {
         Int64(st_mtim.tv_sec) &* 1_000_000_000 &+ Int64(st_mtim.tv_nsec)
     }
 
-    /// Whether both have the same device and inode.
+    /// Whether this file and `other` have the same device and inode.
     package func isSameFile(as other: stat?) -> Bool {
         st_ino == other?.st_ino && st_dev == other?.st_dev
     }

@@ -23,7 +23,7 @@ package enum Files {
         Descriptor.workingDirectory.rawStatus(of: FileName(path), follows: true)
     }
 
-    /// The status of a path, without following a link at its end.
+    /// The `lstat` result for a path: a final symbolic link is not followed.
     package static func status(_ path: String) -> stat? {
         Descriptor.workingDirectory.rawStatus(of: FileName(path))
     }

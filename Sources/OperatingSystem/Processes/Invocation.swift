@@ -14,7 +14,7 @@ package struct Invocation {
     /// Which signals the child ignores; the values are those of `magpie_ignored`.
     package enum IgnoredSignals: UInt32 {
         case callers, nothing
-        /// Ignores SIGINT, SIGQUIT, SIGHUP and SIGTERM, which the caller's whole group may get.
+        /// Ignores SIGINT, SIGQUIT, SIGHUP and SIGTERM, which the caller's process group may get.
         case terminating
     }
 
@@ -110,7 +110,7 @@ package struct Invocation {
 
     /// Replaces this process with the program (`execve`), and returns only if that fails.
     ///
-    /// Only the arguments and environment apply; even blocked signals stay blocked.
+    /// It uses only the invocation's arguments and environment; blocked signals stay blocked.
     package func replaceCaller() -> SystemError {
         withExtendedLifetime(CStrings()) { strings in
             execve(name, strings.list(words), environment.map(strings.list) ?? environ)

@@ -10,10 +10,10 @@ package struct PortableBuild: Sendable {
         Files.exists("\(Programs.ownFolder)/BUILD")
         ? PortableBuild(folder: Programs.ownFolder) : nil
 
-    /// The folder of crun, conmon and the other outside programs.
+    /// The folder of crun, conmon and the other bundled third-party programs.
     var helpers: String { "\(folder)/helpers" }
 
-    /// Returns `path` if the host has it, since that copy gets updates; else the bundled copy.
+    /// Returns `path` if it exists on the host, whose copy gets updates; else the bundled copy.
     package static func hostOrBundled(_ path: String) -> String {
         guard let current, !Files.exists(path), let name = path.split(separator: "/").last
         else { return path }

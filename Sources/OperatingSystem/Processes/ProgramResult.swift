@@ -17,14 +17,14 @@ package struct ProgramResult: Sendable {
     private static let witnessGrace: Duration = .milliseconds(500)
     /// A tool's timeout; long, since a package manager may download a large environment.
     private static let toolTimeMinutesMax = 60
-    /// The most output read from a tool; about 130 bytes per entry of the largest allowed tree.
+    /// The most bytes of output read from a tool; it allows 130 per entry of a maximum-size tree.
     private static let toolOutputSizeBytesMax = 256 << 20
     private static let lineSizeBytesMax = 1_000
 
-    /// Runs a program until it exits or exceeds a limit.
+    /// Runs a program until it exits or exceeds its time or output limit.
     ///
-    /// `witness` becomes readable when waiting is pointless; the program then has `witnessGrace` to
-    /// exit. This is for `crun start`, which can hang for ever if its container dies.
+    /// Once the descriptor `witness` becomes readable, the program has only `witnessGrace` to exit.
+    /// This is for `crun start`, which can hang forever if its container dies.
     package init(
         of program: Invocation, within limit: Duration, sizeBytesMax: Int,
         mergesErrors: Bool = false,

@@ -14,7 +14,7 @@ package enum Programs {
 
     private static var bundled: [String] { PortableBuild.current.map { [$0.helpers] } ?? [] }
 
-    /// Where to find the runtime and monitor; a portable build prefers its own tested copies.
+    /// The search path for the OCI runtime and conmon; a portable build's tested copies come first.
     package static var containerSearchPath: [String] { bundled + searchPath }
 
     /// Where to find tools; host copies come first, since they get updates and use host settings.
@@ -28,7 +28,9 @@ package enum Programs {
         directories.map { "\($0)/\(name)" }.first { Files.isExecutable($0) }
     }
 
-    /// Runs a helper, and returns its stdout and stderr merged; exceeding a limit kills it (137).
+    /// Runs a helper program, and returns its stdout and stderr merged.
+    ///
+    /// If it exceeds the time or output limit, it is killed, with exit code 137.
     package static func run(
         _ path: String, _ arguments: [String], within limit: Duration = stepTimeMax,
         witness: Descriptor? = nil, environment: [String] = []

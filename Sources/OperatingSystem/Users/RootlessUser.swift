@@ -10,7 +10,7 @@ package struct RootlessUser: Hashable, Sendable {
     /// The group IDs available to tasks.
     package let groups: UserMap
 
-    /// The variable that keeps the outside UID when the daemon re-executes in its namespace.
+    /// The environment variable that keeps the host UID across the re-exec into a user namespace.
     package static let variable = "MAGPIE_ORDINARY_USER"
 
     /// This process's rootless user; `nil` for real root, or before entering the namespace.
@@ -18,7 +18,7 @@ package struct RootlessUser: Hashable, Sendable {
         guard geteuid() == 0, let text = getenv(variable), let id = UInt64(String(cString: text))
         else { return nil }
         let users = UserMap(text: Files.text("/proc/self/uid_map") ?? "")
-        // Real root is never rootless, whatever the variable says.
+        // Real root is never rootless, even if `MAGPIE_ORDINARY_USER` is set.
         guard id != 0, let root = users.ranges.first, root.inside == 0, root.outside == id else {
             return nil
         }
@@ -32,6 +32,6 @@ package struct RootlessUser: Hashable, Sendable {
     /// Whether tasks can have other users than root.
     package var hasOtherUsers: Bool { users.count > 1 && groups.count > 1 }
 
-    /// Identifies the ID maps; files that were unpacked under other maps must be made again.
+    /// A text that identifies the ID maps; files unpacked under other maps must be unpacked again.
     package var mark: String { "\(users.words), \(groups.words)" }
 }

@@ -1,6 +1,6 @@
-/// Which users, or groups, a user namespace has: lines of `/proc/PID/uid_map`.
+/// A user namespace's UID or GID mappings, as in `/proc/PID/uid_map`.
 package struct UserMap: Hashable, Sendable {
-    /// A range of IDs that maps to as many IDs outside the namespace.
+    /// A range of IDs in the namespace, mapped to an equally long range outside it.
     struct Range: Hashable, Sendable {
         var inside: UInt64
         var outside: UInt64

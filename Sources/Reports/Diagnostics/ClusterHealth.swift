@@ -4,11 +4,13 @@ import Lock
 import Messaging
 package import Scheduling
 
-/// Whether work can start, how many more nodes may fail, and what is wrong, as one node sees it.
+/// One node's view of the cluster's health: whether tasks can start, failure tolerance and
+/// problems.
 ///
 /// Nodes advertise their own problems, so all connected nodes give the same answer.
 ///
-/// A *failure* needs an operator. A *note* is planned, temporary, or the operator's choice.
+/// A finding is a *failure* if it needs an operator, and a *note* if it is planned, temporary, or
+/// the operator's choice.
 package struct ClusterHealth: Hashable, Sendable {
     /// One thing that is wrong, or worth knowing.
     package struct Finding: Hashable, Sendable {

@@ -58,7 +58,7 @@ extension CommonAction {
             task: task)
     }
 
-    /// Claims of this node belong to another copy of its data directory.
+    /// The warning that `count` tasks were claimed from another copy of this node's data directory.
     package static func claimsElsewhere(_ count: Int) -> CommonAction {
         .notice(
             .warning,
@@ -74,7 +74,7 @@ extension CommonAction {
             + "backup?); it will not lead until a voter with a complete copy has led; if all "
             + "complete copies are lost, run `daemon recover-lock`")
 
-    /// There are two locks, so tasks may run twice.
+    /// The error that a forced recovery has created a second lock, so tasks may run twice.
     package static func secondLock(
         ledBy leader: String, generation: UInt32, isAdopted: Bool
     ) -> CommonAction {

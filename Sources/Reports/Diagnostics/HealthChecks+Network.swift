@@ -3,8 +3,9 @@ import Gossip
 import Messaging
 
 extension HealthChecks {
-    /// The finding if only some nodes have `--allow-host-network`; the rest can't run the Slurm
-    /// jobs submitted through those nodes.
+    /// Reports that only some nodes have `--allow-host-network`.
+    ///
+    /// A node without the option can't run Slurm jobs submitted through a node that has it.
     var mixedHostNetwork: Finding? {
         let all = workers.filter { $0.metadata.report != nil }
         let closed = all.filter { !NodeAbilities.allowsHostNetwork($0.metadata) }.map(\.name)

@@ -47,7 +47,9 @@ package struct HealthChecks {
         quorumLoss = QuorumLoss(diagnosing: lock, membership)
     }
 
-    /// A reachable node's problems, except those of a lock outage; `nil` if it can't report any.
+    /// A reachable node's problems, omitting lock problems while the whole lock is down.
+    ///
+    /// The result is `nil` if the node does not support reporting problems.
     func troubles(of member: MemberInfo) -> [NodeTrouble]? {
         let all = member.id == id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
         return isLockWorking ? all : all?.filter { !$0.concernsLock }

@@ -4,11 +4,11 @@ package import Table
 
 /// How long an ended task is kept, and the state of its results.
 package struct Keeping: Hashable, Sendable {
-    /// When the task's retention ends; `nil` until its end is confirmed, and for a chunk.
+    /// When the task's retention ends; `nil` until its outcome is committed, and for a chunk.
     package var until: WallTime?
     /// The task's results; for an array, those of its ended chunks.
     package var summary = ResultSummary()
-    /// The name of the node that last removed one of the results.
+    /// The name of the node that most recently deleted one of the task's results.
     package var removerName: String?
     /// The nodes, by name, that have not yet reported which of the task's files they keep.
     package var unreportedNodes: [String] = []

@@ -7,7 +7,7 @@ import Model
 struct MachineFindings {
     typealias Finding = ClusterHealth.Finding
 
-    /// The node that reports.
+    /// The node that produces the health report.
     let node: NodeID
     /// The reachable members, in order of their names.
     let members: [MemberInfo]

@@ -96,7 +96,7 @@ package struct AttemptStatus: Hashable, Sendable {
 package struct KeptFolderStatus: Hashable, Sendable {
     /// The folder's size, and whether it still exists.
     package let entry: KeptFolders.Entry
-    /// The ID that a client reports after fetching the folder.
+    /// The kept folder's ID, by which a client reports that it has fetched the folder.
     package let name: BlobDigest
     /// Whether the kept folder is the task's result, in place of stored outputs.
     package let isResult: Bool

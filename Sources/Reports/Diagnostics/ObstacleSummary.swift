@@ -10,7 +10,7 @@ struct ObstacleSummary {
         /// The nodes' names, sorted; never empty.
         let names: [String]
 
-        /// How many settings must change for the group to be eligible; `--no-tasks` sorts last.
+        /// How many settings must change for these nodes to run the task; `.max` for `--no-tasks`.
         var distance: Int {
             reasons == [.noTasks] ? .max : reasons.count { !$0.isTrouble && !$0.isDrain }
         }

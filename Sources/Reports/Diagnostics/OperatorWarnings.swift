@@ -23,7 +23,7 @@ package struct OperatorWarnings: Sendable {
     private var diskFailures = 0
     private var nextDiskWarning: Instant?
 
-    /// Starts without any warning given.
+    /// Makes the initial state, in which no warning has been logged.
     package init(node: NodeID, configuration: some ReportSettings, isCopy: Bool) {
         self.node = node
         name = configuration.name
@@ -32,13 +32,13 @@ package struct OperatorWarnings: Sendable {
         self.isCopy = isCopy
     }
 
-    /// Checks the members that were on disk at the start.
+    /// Checks the members loaded from disk at startup for name clashes and too many admissions.
     package mutating func started(_ membership: Membership) -> [CommonAction] {
         for member in membership.members { trackName(of: member) }
         return checkAdmissions(membership.admittedCount)
     }
 
-    /// Checks a member that is new or has changed.
+    /// Returns warnings about a member that has joined or changed.
     package mutating func memberChanged(_ member: MemberInfo, admittedCount: Int) -> [CommonAction]
     {
         trackName(of: member)
@@ -94,7 +94,7 @@ package struct OperatorWarnings: Sendable {
         return .notice(.error, "this node can no longer vote: \(cause)\(advice)")
     }
 
-    /// Records a name clash, to be reported once the member sends a message.
+    /// Records whether `member` has this node's name, to warn once that member sends a message.
     ///
     /// A silent member may just be this machine's old identity, from before a disk loss.
     private mutating func trackName(of member: MemberInfo) {
@@ -102,7 +102,7 @@ package struct OperatorWarnings: Sendable {
         namesakes[member.id] = isNamesake ? namesakes[member.id] ?? false : nil
     }
 
-    /// Warns of mixed profiles: a node with shorter timeouts may declare a slow peer dead.
+    /// Warns if a member has another `--profile`: shorter timeouts may declare a slow peer dead.
     private mutating func checkProfile(of member: MemberInfo) -> [CommonAction] {
         guard let theirs = member.metadata.profile, member.id != node, member.state == .alive,
             theirs != profile, reportedProfiles.insert(theirs).inserted

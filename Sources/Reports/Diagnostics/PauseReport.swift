@@ -6,7 +6,7 @@ package import Model
 import Scheduling
 import Table
 
-/// A paused attempt; peers cannot tell it from one on a powered-off machine.
+/// The status of a paused attempt; to peers, an attempt on a powered-off node looks the same.
 package struct PauseStatus: Hashable, Sendable {
     /// The name of the attempt's node.
     package var node: String
@@ -14,13 +14,13 @@ package struct PauseStatus: Hashable, Sendable {
     package var since: WallTime
     /// When the attempt will be dropped; `nil` if it waits indefinitely, or no leader is timing it.
     package var until: WallTime?
-    /// Whether the task restarts after the drop, rather than being lost.
+    /// Whether the task restarts once its paused claim is dropped, rather than ending as lost.
     package var startsOver: Bool
     /// Whether the paused attempt is on the reporting node.
     var isHere = false
     /// Whether no other member could run the task.
     var isBound = false
-    /// Whether the attempt is dropped only when another node has room.
+    /// Whether the paused attempt's claim is dropped only once another node has room for the task.
     var needsRoom = false
 }
 
@@ -33,7 +33,7 @@ struct PauseReport {
     /// Since when each of this node's containers is frozen.
     let frozen: [ContainerID: Instant]
 
-    /// The pause of a task, or else that of its first paused rank.
+    /// The pause status of a task or of its first paused rank; `nil` if none is paused.
     func status(of task: TaskRecord) -> PauseStatus? {
         guard task.spec.onPartition == .pause, !task.isCancelRequested,
             task.state == .claimed || task.state == .running
@@ -89,7 +89,7 @@ struct PauseReport {
             node: holder.name, since: clock.time(at: since),
             startsOver: task.spec.runsAgain(after: .loss, count), isHere: own != nil)
         guard let absence else { return status }
-        // A new leader counts `absence` only from its election, so the pause may be older.
+        // A new leader times the holder's absence only from its election; the pause may be older.
         if let silence = lock.silence(of: row.node) {
             status.since = clock.time(at: min(absence, silence + lock.leaseLength))
         }

@@ -5,7 +5,7 @@ import Scheduling
 import Table
 
 extension PlacementReport {
-    /// Adds hints if waiting may never free capacity, as when the task's own head job holds it.
+    /// Adds hints to a wait reason, such as that the task's own head job holds the needed capacity.
     func addingHints(to wait: WaitReason, _ table: TaskTable) -> WaitReason {
         guard [.noRoom, .keptRoom, .ranks].contains(wait.kind) else { return wait }
         var wait = wait
@@ -23,7 +23,7 @@ extension PlacementReport {
         return wait
     }
 
-    /// The task that submitted `record`, if it is on a node that could run `record`.
+    /// The head job that submitted the waiting task, if it is on a node that could run that task.
     private func headTask(in table: TaskTable) -> TaskID? {
         guard let head = record.spec.submittingTask else { return nil }
         return reachable.lazy.filter { obstacles(on: $0).isEmpty }

@@ -11,7 +11,7 @@ struct PlacementReport {
     /// The most node names listed in one message.
     private static let namesMax = 4
 
-    /// The task.
+    /// The task whose placement is explained.
     let record: TaskRecord
     /// Why no node starts another chunk, if the task is an array.
     let arrayObstacle: String?
@@ -58,7 +58,7 @@ struct PlacementReport {
         if let wait = missingLabel { return wait }
         let summary = ObstacleSummary(nodes)
         let dead = members.filter {
-            // A dead node can't be checked for system files that the task needs.
+            // Don't suggest a dead node if the task needs system files: they can't be checked.
             $0.state == .dead && isConfirmed($0) && lasting(on: $0).isEmpty
                 && record.spec.hostFiles.isEmpty
         }
@@ -156,7 +156,7 @@ struct PlacementReport {
     private func roomOrTurn(among candidates: [NodeStatus]) -> WaitReason {
         let open = candidates.filter { shortage(on: $0) == nil }
         let local = candidates.first { $0.id == node }
-        // Mention this node's unadvertised shortage, since its peers may have similar ones.
+        // Mention a shortage that this node does not advertise, since peers may have one too.
         let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
         let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
         guard !open.isEmpty else {
@@ -196,7 +196,7 @@ struct PlacementReport {
 
     // MARK: Each member
 
-    /// One verdict per member; `sharedObstacles` apply to all members.
+    /// Explains for each node why it has not claimed the task; `sharedObstacles` apply to all.
     func verdicts(absentHolder: String?, sharedObstacles: [String], ahead: String?) -> [NodeVerdict]
     {
         members.map { member in
@@ -239,7 +239,7 @@ struct PlacementReport {
         return "unknown: the node runs release \(member.version), which does not report its state"
     }
 
-    /// Why a member has no room for the task; `nil` if it has, as far as is known.
+    /// Why a node has no room for the task; `nil` if no shortage is known.
     private func shortage(on member: NodeStatus) -> String? {
         if let other = room.rival(on: member.id) {
             return "the node keeps room for task \(other.id), which comes first"
@@ -250,7 +250,7 @@ struct PlacementReport {
         return troubles(of: member)?.first(where: \.isShortage).map { "the node \($0.predicate())" }
     }
 
-    /// The fault that reports outside programs using the GPUs that the task waits for, if any.
+    /// The node's fault, if any, that says programs outside Magpie occupy GPUs the task waits for.
     private func busyGPUs(on member: NodeStatus) -> MachineFault? {
         guard record.spec.resources.counts[ResourceCounts.gpu] > 0 else { return nil }
         return member.faults.first { $0.kind == .gpuBusy }
@@ -274,7 +274,7 @@ struct PlacementReport {
         return "the node has no room: its tasks (\(member.runningCount)) reserve too much"
     }
 
-    /// Describes a resource shortage on this node that it does not advertise to peers.
+    /// Describes a resource shortage that this node has but does not advertise to peers.
     private var localShortage: String? {
         let stealer = scheduler.stealer
         if scheduler.failures.hasBackedOff(from: record.listedID) {
@@ -299,7 +299,7 @@ struct PlacementReport {
         return "\(noRoom): containers that are stuck in creation (\(stuckCount)) hold its resources"
     }
 
-    /// What the reachable holder is doing with the task.
+    /// Describes what `holder`, a reachable node, is currently doing with the task.
     private func progress(on holder: NodeID) -> String {
         if record.latestAttempt?.isStoringOutputs == true {
             return "the program has exited, and the node is storing its outputs"
@@ -331,7 +331,7 @@ struct PlacementReport {
 
     private var missingInputs: String? { MissingInputs.obstacle(to: record)?.message }
 
-    /// Why a member cannot get the task's image, judging by a local fetch or the last attempt.
+    /// Why a node cannot fetch the task's image, judging by this node's fetch or the last attempt.
     private func missingImage(on member: NodeID) -> String? {
         guard let image = record.spec.rootfs.imageDigest,
             member != node || !images.complete.contains(image)
@@ -353,7 +353,7 @@ struct PlacementReport {
         return all.isEmpty && member.id == node && !takesWork ? [.stopping] : all
     }
 
-    /// The obstacles that come from a member's settings and drain.
+    /// Why a node's settings or drain keep it from running the task.
     private func lasting(on member: NodeStatus) -> [Ineligibility] {
         let own = member.id == node ? scheduler.obstacles(to: record.spec) : []
         guard own.isEmpty, let metadata = metadata(of: member) else { return own }

@@ -5,9 +5,10 @@ import Table
 
 /// Finds what is ahead of a queued task in the whole cluster, ignoring placement.
 ///
-/// It reads the whole table, so only `why` uses it, and lists never do.
+/// It scans the whole table, so only `client why` uses it, and task lists never do.
 struct QueuePosition {
-    /// A submitter with a smaller dominant share, and its count of equal-priority queued tasks.
+    /// A submitter whose dominant share is smaller than that of the task's submitter, with its
+    /// number of queued tasks of the same priority.
     private struct Rival {
         let name: String
         let share: Double
@@ -27,7 +28,7 @@ struct QueuePosition {
         of record: TaskRecord, _ table: TaskTable, _ arrays: TaskArrays, _ gate: StartGate,
         _ holders: HolderIndex, _ membership: Membership
     ) {
-        /// Counts 1 for a queued task, the queued members for an array, and 0 for a chunk.
+        /// How many queued tasks a record counts as: 1, an array's queued members, 0 for a chunk.
         func waitingCount(_ record: TaskRecord) -> Int {
             guard record.state == .queued, !record.isCancelRequested, record.kind.owner == nil,
                 record.kind.hasState, !gate.holdsBack(record)

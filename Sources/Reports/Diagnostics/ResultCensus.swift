@@ -5,7 +5,7 @@ package import Table
 
 /// Finds unfetched task results and data sets that are lost, or have only one copy in a multi-node cluster.
 package struct ResultCensus: Sendable {
-    /// How many tasks a finding lists.
+    /// The most tasks that one health finding lists.
     private static let tasksMax = 10_000
 
     private let owners: [BlobDigest: [TaskID]]
@@ -17,7 +17,9 @@ package struct ResultCensus: Sendable {
     private var lostSets: [String] = []
     private var singleSets: [String] = []
 
-    /// Starts by counting each reachable kept folder as a copy; `owners` maps trees to tasks.
+    /// Starts a census, counting each kept folder on a reachable node as one copy.
+    ///
+    /// `owners` and `sets` map each tree to its tasks and data sets.
     package init(
         _ table: TaskTable, _ owners: [BlobDigest: [TaskID]], sets: [BlobDigest: [String]],
         _ membership: Membership

@@ -11,8 +11,9 @@ struct RoomReport {
 
     /// The waiting task; for an array, a representative chunk.
     let record: TaskRecord
-    /// The task or array for which this node keeps room, and its `KeptRoom.level`; this may be
-    /// newer than what the node has announced.
+    /// The task or array that this node keeps room for, with its priority after aging.
+    ///
+    /// This may be newer than what the node has announced to its peers.
     let favored: (task: TaskID, level: Int)?
     let plan: RankPlan
     let holders: HolderIndex
@@ -34,7 +35,7 @@ struct RoomReport {
         return wait
     }
 
-    /// The wait reason if any of `members` keeps room for another task that blocks this one.
+    /// The task's wait reason if one of these nodes blocks it by keeping room for another task.
     func wait(behindRoomOn members: [NodeID]) -> WaitReason? {
         guard let other = members.lazy.compactMap(rival).first else { return nil }
         let keepers = members.filter { rival(on: $0)?.id == other.id }
@@ -96,7 +97,7 @@ struct RoomReport {
         node == membership.id ? favored?.task : membership.member(node)?.metadata.report?.keptRoom
     }
 
-    /// The priority, with aging, of the task that `node` keeps room for; `.min` for a peer.
+    /// The aged priority of the task that `node` keeps room for; `.min` unless `node` is this node.
     private func level(on node: NodeID) -> Int32 {
         favored.flatMap { node == membership.id ? Int32(clamping: $0.level) : nil } ?? .min
     }

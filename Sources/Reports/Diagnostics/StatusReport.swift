@@ -65,7 +65,7 @@ package enum StatusReport {
         status.nodeName = status.node.flatMap { membership.member($0)?.name }
         (status.token, status.started) = (attempt?.token, attempt?.started)
         status.ended = attempt?.ended ?? record.closed
-        // Fall back to the attempt's reason, since the outcome lacks notes about limits.
+        // Fall back to the attempt's reason: the task's outcome lacks notes on unenforced limits.
         if status.reason.isEmpty, let attempt, attempt.phase != .lost {
             status.reason = attempt.reason.message
         }

@@ -15,10 +15,10 @@ package import Table
 package struct TroubleWatch: Sendable {
     /// How long a node may lack a lease, as after a start, before that is a problem.
     static let leaseGrace: Duration = .seconds(10)
-    /// How long a problem stays reported after a container creation fails or a duplicate daemon is
-    /// rejected; twice the longest backoff.
+    /// How long a failed container creation or a rejected duplicate daemon stays reported as a
+    /// problem; this is twice the longest backoff.
     static let recentSpan: Duration = .seconds(120)
-    /// How long after the previous announcement a problem's recovery may be announced.
+    /// The minimum time after an announcement before the node announces that a problem has cleared.
     static let holdTime: Duration = .seconds(5)
 
     private var leaselessSince: Instant?

@@ -10,8 +10,9 @@ package import Table
 
 /// Explains why tasks wait, as one node sees it; the only source of a `WaitReason`.
 ///
-/// *Standing* waits need only a task's record and the lock, so are cheap enough for lists. Other
-/// waits inspect every member. This is a class, since copying a struct retains every field.
+/// Some reasons, called *standing* waits, need only a task's record and the lock, so are cheap
+/// enough for task lists. The others inspect every node. This is a class, since copying a struct
+/// would retain every field.
 package final class WaitReport {
     let configuration: any ReportSettings
     let membership: Membership
@@ -21,7 +22,7 @@ package final class WaitReport {
     let dispatcher: Dispatcher
     let clock: NodeClock
     let takesWork: Bool
-    /// Whether every node's version keeps unfetched results longer; older versions delete them.
+    /// Whether all nodes run a release that extends the retention of unfetched results.
     let isUpgraded: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
@@ -78,7 +79,7 @@ package final class WaitReport {
 
     // MARK: One task
 
-    /// Why a task waits; `nil` if it is unknown, runs normally, or has a confirmed end.
+    /// Why a task waits; `nil` if the task is unknown, runs normally, or has a committed outcome.
     package func wait(of id: TaskID) -> WaitReason? {
         guard let record = table.record(id), record.kind.hasState, record.outcome == nil
         else { return nil }
@@ -103,7 +104,7 @@ package final class WaitReport {
             ?? placement.addingHints(to: outlook.wait(of: record) ?? placement.roomOrTurn, table)
     }
 
-    /// For each member, why it has not taken a task; empty when there is no such task.
+    /// Explains for each node why it has not claimed the task; empty if the task is unknown.
     package func verdicts(on id: TaskID) -> [NodeVerdict] {
         guard let record = table.record(id) else { return [] }
         let position = QueuePosition(
@@ -113,7 +114,7 @@ package final class WaitReport {
         if let attempt = record.roster?.token, attempt == record.latestAttempt?.token {
             placement.rankHolders = ranks.context.claims(for: attempt, of: record).map { $0?.node }
         }
-        // Omit a backoff caused by missing files, since each verdict already names those.
+        // Omit a backoff caused by missing files: each node's verdict already lists the files.
         let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
         let limit = lowLimit(for: placement) ?? limitWait(of: placement)
         let shared = [dependencies(of: record).wait, limit, outage ?? delay]
@@ -224,7 +225,7 @@ package final class WaitReport {
 
     // MARK: Other waits
 
-    /// The wait reason for a local task that stops or pauses unless quorum returns.
+    /// The wait reason for a task on this node that will stop or pause unless quorum returns.
     private func cutOffHolder(of record: TaskRecord) -> WaitReason? {
         guard var wait = outage, wait.kind == .noQuorum,
             record.latestAttempt?.node == membership.id,
@@ -266,7 +267,7 @@ package final class WaitReport {
         guard let now, record.state == .queued, let attempt = record.latestAttempt else {
             return nil
         }
-        // Nodes with the lock's log know the delay; others estimate it from the attempt's end time.
+        // Nodes with the lock's log know the backoff; others estimate it from the attempt's end.
         let length =
             attempt.started == nil
             ? RestartBackoff.delay(afterFailedCreation: attempt.token, of: record)

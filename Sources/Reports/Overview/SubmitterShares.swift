@@ -22,7 +22,7 @@ package struct SubmitterShares: Sendable {
         (self.capacity, self.table, self.queuedMembers) = (capacity, table, queuedMembers)
     }
 
-    /// Scans the table; the key `nil` holds tasks submitted through an older version.
+    /// Computes each submitter's share; the key `nil` covers tasks accepted by an older release.
     package func bySubmitter() -> [String?: Share] {
         var shares: [String?: Share] = [:]
         table.forEach { record in

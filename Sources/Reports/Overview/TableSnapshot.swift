@@ -14,7 +14,7 @@ package struct TableSnapshot: Sendable {
     /// Each node's name.
     let names: [NodeID: String]
 
-    /// Captures the records, and some node state that goes with them.
+    /// Makes a snapshot of the task records, running arrays, unfetched tasks and node names.
     package init(
         tasks: TaskTable.Tasks, runningArrays: Set<TaskID>, awaited: Set<TaskID> = [],
         names: [NodeID: String]

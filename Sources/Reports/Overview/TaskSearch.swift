@@ -1,9 +1,9 @@
 package import Model
 package import Table
 
-/// Selects tasks for a list.
+/// The criteria that select tasks for a task list.
 ///
-/// It reads only fields that every role may see, so a match leaks nothing.
+/// Matching reads only fields that every access role may see, so results leak no private data.
 package struct TaskSearch: Hashable, Sendable {
     /// The states to match.
     package var states = Set(TaskState.allCases)
@@ -23,7 +23,7 @@ package struct TaskSearch: Hashable, Sendable {
 
     /// A task that was found.
     package struct Match: Sendable {
-        /// The task.
+        /// The matching task's ID.
         package let id: TaskID
         /// When the task ended; `nil` until its state is terminal.
         package let ended: WallTime?
@@ -90,7 +90,7 @@ package struct TaskSearch: Hashable, Sendable {
     }
 }
 
-/// One search word, prepared so that matching need not format any task.
+/// One search word, preprocessed so that tasks can be matched without formatting them as text.
 private struct SearchTerm {
     /// The word in lower case.
     private let bytes: [UInt8]

@@ -6,7 +6,7 @@ package import Table
 package struct Timeline: Sendable {
     /// The period and filters of a timeline.
     package struct Query: Sendable {
-        /// The period, inclusive.
+        /// The time range that the timeline covers, including both ends.
         package var period: ClosedRange<WallTime>
         /// The most attempts to return; the most recently ended are preferred.
         var limit: Int
@@ -24,7 +24,7 @@ package struct Timeline: Sendable {
 
     /// One attempt on one node.
     package struct Attempt: Sendable {
-        /// The task, or the chunk's array.
+        /// The record of the attempt's task; for a chunk, the record of its array.
         let record: TaskRecord
         /// The chunk's number; `nil` for other tasks.
         package let chunk: Int?
@@ -47,7 +47,7 @@ package struct Timeline: Sendable {
         /// Whether the attempt is only claimed, or was canceled before its program started.
         package var isUnstarted = false
 
-        /// The task, or the chunk's array.
+        /// The ID of the attempt's task; for a chunk, the ID of its array.
         package var task: TaskID { record.id }
         /// The task's or array's spec.
         package var spec: TaskSpec { record.spec }
@@ -113,8 +113,7 @@ package struct Timeline: Sendable {
         attempts.sort { $0.start < $1.start }
     }
 
-    /// The time after which the timeline is complete, capped to the period; `nil` if no attempt was
-    /// omitted.
+    /// The time from which no attempts are omitted, at most the period's end; `nil` if none are.
     package var completeSince: WallTime? {
         cutoff.map { min(WallTime(milliseconds: $0), query.period.upperBound) }
     }
@@ -127,7 +126,7 @@ package struct Timeline: Sendable {
             guard let start = row.started ?? row.claimed ?? row.ended else { continue }
             let isLast = index == rows.count - 1
             let hasEnded = row.phase.isTerminal || !isLast || record.outcome != nil
-            // An attempt without a reported end lasted at most until the next claim, or the close.
+            // If no end was reported, use the next attempt's claim time, or the task's close time.
             let end = row.ended ?? (isLast ? nil : rows[index + 1].claimed) ?? record.closed
             var number = record.number(of: row)
             var state = hasEnded && !row.phase.isTerminal ? .lost : row.phase.state

@@ -4,7 +4,7 @@ import Model
 import Scheduling
 import Table
 
-/// Reports the capacity available to a queued multi-node task, and when it starts at the latest.
+/// Reports the capacity available to a queued multi-node task, and the task's latest start time.
 struct OutlookReport {
     /// The most tasks listed in one message.
     private static let namesMax = 3
@@ -41,7 +41,7 @@ struct OutlookReport {
             remedy: "end one of those, add nodes, or ask for less")
     }
 
-    /// The wait reason for a task that has kept room.
+    /// The wait reason for a multi-node task for which nodes keep room.
     func reservation(of task: TaskRecord) -> WaitReason? {
         guard let outlook = plan.outlooks[task.id], let reservation = outlook.reservation,
             outlook.roomCount < task.spec.rankCount

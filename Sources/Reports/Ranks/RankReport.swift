@@ -42,7 +42,7 @@ package struct RankReport {
         }
     }
 
-    /// Warns if an ended task's checkpoint covers only rank 0; release 0.3.0 stored no warning.
+    /// Warns if an ended task's checkpoint covers only rank 0, which release 0.3.0 did not record.
     func remark(on task: TaskStatus) -> CheckpointRemark? {
         guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
         else { return nil }

@@ -9,7 +9,7 @@ package import Table
 package struct UsageScan: Sendable {
     /// The totals so far; the key `nil` holds tasks submitted through an older version.
     package private(set) var totals: [String?: UsageTotals] = [:]
-    /// When the oldest kept task was submitted, by any submitter.
+    /// The submission time of the oldest task still in the table, across all submitters.
     package private(set) var oldestSubmission: WallTime?
     /// Whether the whole table has been read.
     package private(set) var isDone = false
@@ -17,9 +17,9 @@ package struct UsageScan: Sendable {
     private let period: UsagePeriod
     private let submitters: Set<String>
     private let now: WallTime
-    /// The record at which the next step begins; `nil` for the first.
+    /// The ID of the record at which the scan resumes; `nil` before the scan has begun.
     private var next: TaskID?
-    /// The position within `next`, if that record is an array.
+    /// The scan's position within an array, if the next record to read is an array.
     private var array: ArrayCursor?
 
     private struct ArrayCursor: Sendable {
@@ -95,7 +95,7 @@ package struct UsageScan: Sendable {
         return true
     }
 
-    /// Adds the chunks that the cursor's page covers, and returns how many there are.
+    /// Adds the usage of the chunks on the cursor's result page to `sum`; returns their number.
     private func addPage(
         of record: TaskRecord, _ table: TaskTable, _ cursor: inout ArrayCursor,
         to sum: inout UsageTotals
@@ -111,7 +111,7 @@ package struct UsageScan: Sendable {
                 entries.first?.position == number - first ? entries.popFirst()?.result : nil
             let row = table.chunkRow(ChunkID(array: record.id, number: number))
             let attempts = UsageScan.attempts(row, result)
-            // Result pages store no close time; use the start, so an unended attempt counts 0 s.
+            // Result pages lack a close time; use the start, so an attempt with no end counts 0 s.
             let closed = row?.closed ?? result?.started
             sum.add(attempts, of: spec, closed: closed, in: period, now: now)
             guard period.isAfter(attempts.last?.ended ?? closed),
@@ -123,7 +123,7 @@ package struct UsageScan: Sendable {
         return numbers.count
     }
 
-    /// Merges a chunk's attempts from its row with its page entry, which may be more up to date.
+    /// Merges the attempts in a chunk's record with its result-page entry, which may be newer.
     private static func attempts(_ row: TaskRecord?, _ result: ChunkResult?) -> [UsedAttempt] {
         let kept = row?.attempts.map(UsedAttempt.init) ?? []
         guard let result, let token = result.token, result.node != nil,

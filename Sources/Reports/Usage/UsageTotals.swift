@@ -14,7 +14,7 @@ package struct UsagePeriod: Hashable, Sendable {
         self.until = until
     }
 
-    /// Whether something that lasted from `start` to `end`, or has not ended, falls into the period.
+    /// Whether the interval from `start` to `end` (`nil` if ongoing) overlaps the period.
     func overlaps(from start: WallTime, to end: WallTime?) -> Bool {
         (until.map { start < $0 } ?? true) && !isAfter(end)
     }
@@ -28,7 +28,7 @@ package struct UsagePeriod: Hashable, Sendable {
     /// How much of the time from `start` to `end` lies in the period.
     func seconds(from start: WallTime, to end: WallTime) -> Double {
         let (first, last) = (max(start, since ?? start), min(end, until ?? end))
-        // Peers write these times, so their difference may not fit an integer.
+        // Subtract as `Double`: these times come from peers, and could overflow an integer.
         return max(Double(last.milliseconds) - Double(first.milliseconds), 0) / 1_000
     }
 }
@@ -54,7 +54,7 @@ package struct UsageTotals: Hashable, Sendable {
     /// How many attempts are missing from the totals, because they are no longer recorded.
     package var missingAttempts = 0
 
-    /// Adds the kept attempts of one task or chunk, which are in order of their tokens.
+    /// Adds the usage of one task's or chunk's recorded attempts, which must be sorted by token.
     mutating func add(
         _ attempts: [UsedAttempt], of spec: TaskSpec, closed: WallTime?, in period: UsagePeriod,
         now: WallTime
@@ -62,7 +62,7 @@ package struct UsageTotals: Hashable, Sendable {
         for (index, attempt) in attempts.enumerated() {
             guard let start = attempt.started else { continue }
             let takenOver = attempts[(index + 1)...].lazy.compactMap(\.claimed).first ?? closed
-            // With clock skew, an end from another node may precede the start.
+            // With clock skew, an end time recorded by another node may precede the start time.
             let end = max(attempt.ended ?? takenOver ?? now, start)
             guard period.overlaps(from: start, to: end) else { continue }
             let whole = UsagePeriod().seconds(from: start, to: end)
@@ -78,7 +78,7 @@ package struct UsageTotals: Hashable, Sendable {
         missingAttempts += Int(numbers.max() ?? 0) - numbers.count
     }
 
-    /// Adds an attempt's usage over `seconds`, which are the fraction `share` of its run time.
+    /// Adds part of an attempt's usage; the part lasts `seconds`, or `share` (0…1) of the run time.
     private mutating func add(
         _ spec: TaskSpec, _ usage: ResourceUsage?, seconds: Double, share: Double
     ) {

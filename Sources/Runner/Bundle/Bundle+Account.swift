@@ -7,9 +7,9 @@ extension BundleWriter {
     /// Marks a container that runs as its submitter, so that exec sessions keep that user.
     static let accountAnnotation = "magpie.account"
 
-    /// Checks that the user can access the spec's paths, and drops all capabilities.
+    /// Checks that the task's account can access the spec's paths, and drops all capabilities.
     ///
-    /// Call it before an image is resolved to a directory.
+    /// Call this before the spec's image is resolved to a directory.
     func confined(_ spec: TaskSpec) throws(ContainerFailure) -> TaskSpec {
         guard let account = spec.account else { return spec }
         guard configuration.rootlessUser == nil, !spec.options.hasUserNamespace else {
@@ -33,7 +33,7 @@ extension BundleWriter {
         guard let account = plan.spec.account else { return }
         try checkVolumes(plan.volumeSources, for: account)
         let directory = plan.spec.workingDirectory ?? "/"
-        // A directory missing from the root is created in the task's layer, and needs no check.
+        // A working directory that the root file system lacks will be created, so needs no check.
         let isInRoot = isRootOnHost && RootTree(plan.lower).entry(directory) != nil
         do {
             try plan.tree.checkAccountReaches(
@@ -62,7 +62,7 @@ extension BundleWriter {
 }
 
 extension RootTree {
-    /// Rejects a path under `bases` that is missing or that the user cannot access.
+    /// Throws if `path` is under one of `bases`, and is missing or inaccessible to the task's user.
     func checkAccountReaches(_ path: String, ifIn bases: [String]) throws(RunnerError) {
         guard let account, base(of: path).map(bases.contains) == true, entry(path) == nil else {
             return

@@ -182,10 +182,10 @@ extension BundleWriter {
         return real
     }
 
-    /// Resolves a task's root directory to its real path, and checks that it is allowed.
+    /// Resolves a task's root directory to its real path, and checks that the operator allows it.
     ///
-    /// The check matters because the task's root user can read all of it. Call this before an image
-    /// is resolved, since the image's directory would fail it.
+    /// The check is needed because the task's root user can read the whole directory. Call this
+    /// before the spec's image is resolved, since an unpacked image's directory would be rejected.
     func settleRoot(of wanted: TaskSpec) throws(ContainerFailure) -> TaskSpec {
         guard case .directory(let path) = wanted.rootfs else { return wanted }
         let real = Files.realPath(path)
@@ -201,7 +201,7 @@ extension BundleWriter {
         return settled
     }
 
-    /// Whether a path without links lies in an allowed directory.
+    /// Whether `real`, a path with symlinks resolved, is inside a directory allowed for volumes.
     private func allows(_ real: String, as account: UnixAccount?) -> Bool {
         func holds(_ root: String) -> Bool {
             Files.components(real).starts(with: Files.components(root))

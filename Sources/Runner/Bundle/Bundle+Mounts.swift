@@ -28,7 +28,8 @@ extension BundleWriter {
                 mount(target.target, "tmpfs", "tmpfs", ["nosuid", "nodev", "mode=1777"] + size))
         }
         for (index, volume) in spec.volumes.enumerated() {
-            // Avoid `rro`, which can fail for root on NFS; the launcher made submounts read-only.
+            // Avoid `rro` (recursive read-only), which can fail for root on NFS. The launcher has
+            // already made the submounts read-only.
             let options =
                 volume.isReadOnly ? ["rbind", "ro", "rprivate"] : ["rbind", "rw", "rslave"]
             mounts.append(
@@ -49,7 +50,7 @@ extension BundleWriter {
         let options = ["bind", "rw", "rprivate", "nosuid", "nodev"]
         var mounts: [OCIConfiguration.Mount] = []
         if home.isInWork, let folder = home.folder {
-            // Hide the home folder in `/work`, since the user's local project lacks it.
+            // Mask `/work/.magpie-home`, since the user's local project has no such folder.
             let inside = "\(TaskFiles.directory)/\(TaskFiles.homeFolder)"
             mounts = [
                 mount(Files.path(folder), "bind", paths.homePin, options),

@@ -66,7 +66,7 @@ struct BundleWriter {
             throw RunnerError(
                 "the path of the root file system \(wanted) must not contain ',' or ':'")
         }
-        // Do not resolve a task's path again: a symlink added since its check could escape.
+        // Don't re-resolve a task's root path: a symlink added since its check could lead anywhere.
         return spec.rootfs == .host ? Files.realPath(wanted) : wanted
     }
 
@@ -141,8 +141,8 @@ struct BundleWriter {
         if configuration.rootlessUser != nil {
             // Only root may attach a device filter.
             document.linux.resources?.devices = []
-            // The daemon user's groups are unmapped here, so crun can keep only all of them or
-            // none. Keep them if the task runs as root, or a device needs a group.
+            // The user namespace does not map the daemon user's groups, so crun can only keep all
+            // of them or none. Keep them if the task runs as root, or a device needs a group.
             if plan.account.user.user == 0
                 || plan.devices.nodes.contains(where: { $0.openingGroup != nil })
             {

@@ -2,7 +2,7 @@ import Model
 
 /// Environment defaults for `mpirun` and `torchrun`, which assume they have the whole node.
 enum LauncherDefaults {
-    /// The options with which each launcher is told how many processes to start.
+    /// The options that set the process count of `mpirun`; `torchOptions` are those of `torchrun`.
     private static let mpiOptions = ["-np", "--np", "-n", "--n", "-c"]
     private static let torchOptions = ["--nproc-per-node", "--nproc_per_node"]
 
@@ -14,7 +14,7 @@ enum LauncherDefaults {
             "OMPI_MCA_hwloc_base_binding_policy=none", "PRTE_MCA_hwloc_default_binding_policy=none",
             "I_MPI_PIN=0",
         ]
-        // With `--launcher`, the host file sets the slots.
+        // With `--launcher`, the MPI hostfile already sets each node's slot count.
         guard let cores = spec.namedCoreCount, spec.ranks?.hasLauncher != true else {
             return always
         }
@@ -26,7 +26,7 @@ enum LauncherDefaults {
         ]
     }
 
-    /// How many processes a launcher in the command starts on `cores`; 1 without a launcher.
+    /// How many processes a launcher such as `torchrun` starts on `cores`; 1 without a launcher.
     static func processCount(of spec: TaskSpec, cores: Int) -> Int {
         for (index, word) in spec.command.enumerated() {
             let rest = spec.command[index...]

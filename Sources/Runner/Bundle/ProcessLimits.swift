@@ -2,7 +2,8 @@ import Model
 
 /// Which `--ulimit` values a task can have: those up to the daemon's own hard limits.
 package enum ProcessLimits {
-    /// Lifts the hard limit on locked memory if the daemon may; tasks inherit it.
+    /// Lifts the hard limit on locked memory if the daemon is permitted to; tasks inherit the
+    /// limit.
     ///
     /// This is safe, since locked pages count towards a task's memory. Other limits, such as
     /// priorities, affect other tasks, so the operator must raise them.

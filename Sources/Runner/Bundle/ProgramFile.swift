@@ -29,13 +29,13 @@ struct ProgramFile {
             let line = head.prefix(ProgramFile.lineSizeBytes).dropFirst(2).prefix {
                 $0 != UInt8(ascii: "\n")
             }
-            // The kernel splits at spaces and tabs alone: a carriage return is part of the name.
+            // The kernel splits a `#!` line only at spaces and tabs, not at a carriage return.
             let words = line.split { $0 == 0x20 || $0 == 0x09 }
             guard let word = words.first else {
                 return "\(program): no interpreter after #! (exec format error)"
             }
-            // A CR breaks the interpreter's name, or the name passed to `env`; in an option it may
-            // be harmless.
+            // Reject a carriage return after the interpreter's name, also if that is passed to
+            // `env`. After an option it may be harmless.
             let isEnv = words.count == 2 && word.suffix(4).elementsEqual("/env".utf8)
             let name = isEnv && words[1].first != UInt8(ascii: "-") ? words[1] : word
             guard name.last != UInt8(ascii: "\r") else {

@@ -73,7 +73,7 @@ struct SeccompFilter {
         }
     }
 
-    /// Converts a rule's conditions, which must all hold; libseccomp allows one per argument.
+    /// Converts a rule's argument conditions for libseccomp, which allows one per argument.
     private static func conditions(_ arguments: [OCIConfiguration.ArgumentCondition])
         -> [scmp_arg_cmp]?
     {

@@ -6,7 +6,7 @@ final class SeccompProfile: @unchecked Sendable {
     private let lock = NSLock()
     private var rights: [Set<String>: Rights] = [:]
 
-    /// The system calls allowed to tasks with the same capabilities.
+    /// The seccomp rules shared by all tasks with one set of capabilities.
     struct Rights {
         /// The `linux.seccomp` object of an OCI configuration.
         let rules: OCIConfiguration.Seccomp
@@ -42,7 +42,7 @@ final class SeccompProfile: @unchecked Sendable {
         }
     }
 
-    /// Calls that podman allows but we deny: a task's root could reach the host root's keyrings.
+    /// System calls denied here although podman allows them: they expose the host root's keyrings.
     private static let refused: Set<String> = ["keyctl"]
 
     private func make(_ capabilities: Set<String>) -> OCIConfiguration.Seccomp {

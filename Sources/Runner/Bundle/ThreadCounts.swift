@@ -2,7 +2,7 @@ import Model
 
 /// The variables that size libraries' thread pools by a task's `--cpus`, not by the node's cores.
 enum ThreadCounts {
-    /// The annotation that lists the variables set by `settings(for:)`.
+    /// The OCI annotation that lists the thread-count variables set by `settings(for:)`.
     static let annotation = "magpie.threads"
 
     private static let openMP = "OMP_NUM_THREADS"
@@ -27,13 +27,14 @@ enum ThreadCounts {
     /// The names of the variables that `settings(for:)` sets.
     static func names(for spec: TaskSpec) -> [String] {
         guard !spec.unnamedLimits.contains(.cpu) else { return [] }
-        // Omit `followers` if the user set `OMP_NUM_THREADS`, which they would override.
+        // If the user set `OMP_NUM_THREADS`, omit the variables that override it (`followers`).
         let names = has(openMP, spec.environment) ? others : [openMP] + followers + others
         return names.filter { !has($0, spec.environment) }
     }
 
-    /// Drops the default thread counts, listed in `annotated`, that would override an exec
-    /// session's `OMP_NUM_THREADS`.
+    /// If an exec session sets `OMP_NUM_THREADS`, removes the defaults that would override it.
+    ///
+    /// `annotated` lists the thread-count variables that Magpie set by default.
     static func yielding(_ settings: [String], to session: [String], annotated: String) -> [String]
     {
         guard has(openMP, session) else { return settings }

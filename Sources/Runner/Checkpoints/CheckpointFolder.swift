@@ -12,7 +12,7 @@ struct CheckpointFolder: Sendable {
     private let mountPoint: String
     /// The checkpoint that was restored; `nil` if none was, or if `isFromRelease3`.
     let startTree: BlobDigest?
-    /// Whether release 0.3.0 made the container, and recorded only its settings.
+    /// Whether release 0.3.0 created the container; that release recorded only checkpoint settings.
     let isFromRelease3: Bool
 
     /// The directory of the daemon's checkpoint state files, which the task cannot access.
@@ -53,16 +53,16 @@ struct CheckpointFolder: Sendable {
         (startTree, isFromRelease3) = (BlobDigest(words[1]), recorded == nil)
     }
 
-    /// The topmost stored folders; the root means all of `/work`.
+    /// The top-level folders that checkpoints cover; the root path means all of `/work`.
     var paths: [TreePath] { scope.paths }
 
     /// The `--checkpoint` folders, which may include `/work` itself.
     var namedPaths: [TreePath] { scope.namedPaths }
 
-    /// Whether live sync also stores the rest of `/work`.
+    /// Whether live sync stores the files of `/work` outside the checkpoint folders.
     var hasLiveSync: Bool { scope.hasLiveSync }
 
-    /// Only the `--checkpoint` folders, which live sync must copy consistently; `nil` if none.
+    /// A view of just the `--checkpoint` folders, which live sync stores as a unit; `nil` if none.
     var namedPart: CheckpointFolder? {
         scope.refusedPart.map { named in
             var part = self
@@ -131,7 +131,7 @@ struct CheckpointFolder: Sendable {
         }
     }
 
-    /// Configures `options` to pack the non-ignored changes, and to list deleted and ignored paths.
+    /// Sets `options` to pack changed, non-ignored files, and to list deleted and ignored paths.
     private func select(_ changes: PackSelection, in top: String, _ options: inout PackOptions)
         throws
     {
@@ -165,12 +165,12 @@ struct CheckpointFolder: Sendable {
         tree.map { Files.text(storedFile) == "\(version) \($0)" } ?? false
     }
 
-    /// The tree last recorded by `remember`.
+    /// The digest of the tree that the checkpoint folder was last stored as.
     var lastTree: BlobDigest? {
         Files.text(storedFile)?.split(separator: " ").last.flatMap { BlobDigest(String($0)) }
     }
 
-    /// Records the tree stored for a folder version; a `nil` version clears the record.
+    /// Caches `tree` as the stored copy of this `version` of the folder; `nil` clears the cache.
     func remember(_ tree: BlobDigest, as version: BlobDigest?) {
         Files.remove(storedFile)
         if let version { try? Files.write(text: "\(version) \(tree)", to: storedFile) }
@@ -186,7 +186,8 @@ struct CheckpointFolder: Sendable {
 
     func recordStop() { try? Files.write([], to: stopMark) }
 
-    /// Records the checkpoint with which `rollBack` will replace the folders.
+    /// Records the checkpoint that `rollBack` will restore, either because the final checkpoint was
+    /// refused (a refusal), or because it was merged from all ranks.
     ///
     /// - Parameters:
     ///   - tree: The checkpoint.
@@ -201,7 +202,7 @@ struct CheckpointFolder: Sendable {
 
     private var rolledBackMark: String { "\(records)/rolled-back" }
 
-    /// Performs the rollback that was planned, if this node still has that checkpoint.
+    /// Restores the checkpoint recorded in `rollbackFile`, if this node still stores it.
     func rollBack(from blobs: BlobStore) throws {
         guard let words = Files.text(rollbackFile)?.split(separator: " ").map(String.init),
             let tree = words.first.flatMap({ BlobDigest($0) }),

@@ -5,10 +5,10 @@ import Model
 struct CheckpointPacker: Sendable {
     let blobs: BlobStore
     let limit: LargeJobLimit
-    /// The largest folder that is packed.
+    /// The size limit for a checkpoint folder, in bytes.
     let sizeBytesMax: UInt64
 
-    /// The shortest time without a change that counts as a pause between two saves.
+    /// The shortest time without changes that counts as a quiet moment.
     static let quietTimeMin: Duration = .milliseconds(500)
 
     /// Stores the folder, unless it is unchanged since the previous tree; blocks.
@@ -44,7 +44,9 @@ struct CheckpointPacker: Sendable {
         }
     }
 
-    /// Stores an ended container's folder, or sets it aside if possibly half-written; blocks.
+    /// Stores an ended container's final checkpoint, or sets it aside if it may be half-written.
+    ///
+    /// This call blocks.
     func storeFinal(
         _ folder: CheckpointFolder, _ request: CheckpointRequest, _ paths: ContainerPaths
     ) throws -> CheckpointResult {

@@ -5,7 +5,7 @@ import Model
 struct CheckpointScope: Sendable {
     /// The `--checkpoint` folders, which may include `/work` itself.
     let namedPaths: [TreePath]
-    /// Whether live sync also stores the rest of `/work`.
+    /// Whether live sync stores the files of `/work` outside the checkpoint folders.
     let hasLiveSync: Bool
     /// The outermost `--checkpoint` folders below `/work`, sorted; each is stored and replaced
     /// whole.
@@ -29,7 +29,7 @@ struct CheckpointScope: Sendable {
     /// Whether checkpoints cover every change in `/work`, not just some folders.
     var coversWork: Bool { hasLiveSync || namedPaths.contains(.root) }
 
-    /// The topmost folders that are covered.
+    /// The top-level folders that checkpoints cover.
     var paths: [TreePath] { coversWork ? [.root] : wholePaths }
 
     /// Selects everything under `paths`.

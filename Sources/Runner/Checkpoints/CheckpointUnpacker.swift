@@ -70,9 +70,9 @@ struct CheckpointUnpacker {
         try Tree.remove(Self.end(of: path, in: top).place)
     }
 
-    /// Removes whatever is in an entry's place.
+    /// Removes whatever exists at the path where `entry` will be unpacked.
     ///
-    /// Entries are sorted, so any symlink among its parents has already been removed.
+    /// Entries are sorted, so any symlink among the path's ancestors has already been removed.
     private func makeRoom(for entry: TreeEntry, in top: String, _ replaced: inout PathTally) throws
     {
         guard !CheckpointMarks.folder.contains(entry.path) else { return }

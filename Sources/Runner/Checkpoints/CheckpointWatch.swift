@@ -26,11 +26,11 @@ final class CheckpointWatch: @unchecked Sendable {
     /// The reply to a request interrupted by the container's end.
     static let abandoned = CheckpointResult.notStored(CheckpointFailure(.interrupted))
 
-    /// The longest write-free time required before a checkpoint; less with a short interval.
+    /// The upper bound on the quiet time needed for a checkpoint; short intervals need less.
     private static let quietTimeMax: Duration = .seconds(2)
     /// The shortest and longest delay between two scans.
     private static let pauses: ClosedRange<Duration> = .milliseconds(100) ... .seconds(10)
-    /// The delay between scans is at least this many scan durations, to limit CPU use.
+    /// The minimum delay between scans, as a multiple of one scan's duration, to limit CPU use.
     private static let pausePerLookTime = 10
     /// The longest that a signal is delayed for the scan of open files.
     private static let signalDelayMax = DispatchTimeInterval.milliseconds(250)
@@ -41,11 +41,11 @@ final class CheckpointWatch: @unchecked Sendable {
     private let activity: FolderActivity
     /// Records renames and removals in the checkpoint folder; `nil` unless this is a rank.
     private let journal: FolderJournal?
-    /// The watcher used instead of `activity` for a live-sync task.
+    /// The live-sync watcher, which replaces `activity`; `nil` for a task without live sync.
     private let liveSync: LiveSyncWatch?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
-    /// The pending request; `queue` guards this and the fields below.
+    /// The pending checkpoint request; this and later properties are accessed only on `queue`.
     private var request: Request?
     /// The tree last packed from this rank's folder, and the scan made just before packing.
     private var reading: (part: BlobDigest, look: FolderActivity.Look)?
@@ -71,14 +71,14 @@ final class CheckpointWatch: @unchecked Sendable {
     func store(previous: BlobDigest?, isPart: Bool = false, _ answer: @escaping Answer) {
         queue.async { [self] in
             guard !isClosed, request == nil else { return answer(Self.abandoned) }
-            // Wait a whole interval: a new file takes that long to be recognized as a log file.
+            // Allow a whole checkpoint interval: recognizing a new file as a log takes that long.
             let due = ContinuousClock.now + folder.interval + Self.quietTimeMax
             request = Request(previous: previous, isPart: isPart, due: due, answer: answer)
             tick()
         }
     }
 
-    /// Replies `unchanged` if only logs changed since `part` was read; returns at once.
+    /// Answers `unchanged` if only logs changed since the tree `part` was read; returns at once.
     func confirm(_ part: BlobDigest?, _ answer: @escaping Answer) {
         queue.async { [self] in
             let isSame = reading.map { $0.part == part && (try? isAsAt($0.look)) == true } ?? false
@@ -87,7 +87,7 @@ final class CheckpointWatch: @unchecked Sendable {
         }
     }
 
-    /// Records the open files before a signal, which may leave them half-written; blocks briefly.
+    /// Records the files open for writing, which a signal may leave half-written; blocks briefly.
     func willSignal(isStop: Bool) {
         guard folder.stopTime == nil else { return }
         defer { if isStop { folder.recordStop() } }
@@ -99,7 +99,7 @@ final class CheckpointWatch: @unchecked Sendable {
         _ = isDone.wait(timeout: .now() + Self.signalDelayMax)
     }
 
-    /// Stops watching and reading; returns at once.
+    /// Stops watching and reading the checkpoint folder; returns at once.
     func end() {
         isEnded.store(true, ordering: .relaxed)
         queue.async { [self] in tick() }
@@ -117,7 +117,8 @@ final class CheckpointWatch: @unchecked Sendable {
         }
     }
 
-    /// Whether a stop has begun, which ends periodic saves: even closed files may be unfinished.
+    /// Whether the container is stopping; periodic checkpoints then end, since even closed files
+    /// may be incomplete.
     private var isStopping: Bool {
         isEnded.load(ordering: .relaxed) || Files.exists(paths.endCauseFile)
             || paths.program == nil
@@ -199,7 +200,7 @@ final class CheckpointWatch: @unchecked Sendable {
         }
     }
 
-    /// Stores the folder; returns `nil` if it has changed since `look`.
+    /// Stores the checkpoint folder; returns `nil` if it has changed since the scan `look`.
     private func read(_ request: Request, after look: FolderActivity.Look) throws
         -> CheckpointResult?
     {

@@ -25,7 +25,9 @@ final class ContainerCheckpoints: Sendable {
         watches.withLock { $0.updateValue(watch, forKey: paths.id) }?.end()
     }
 
-    /// Updates checkpoint state before a command; never delays stopping after a lost claim.
+    /// Updates checkpoint state before a container command runs.
+    ///
+    /// A stop caused by a lost claim skips the scan for open files, so that it is never delayed.
     func willPerform(_ command: ContainerCommand, on paths: ContainerPaths) {
         switch command {
         case .create(let spec, _) where spec.ranks != nil && spec.checkpoint != nil:

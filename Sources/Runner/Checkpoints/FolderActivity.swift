@@ -42,9 +42,9 @@ final class FolderActivity: Sendable {
     /// Updates the history of open and growing files; blocks.
     func glance() { _ = try? look() }
 
-    /// Scans the folder; blocks.
+    /// Scans the checkpoint folder for changed and open files; blocks.
     func look() throws -> Look {
-        // Find open files outside the lock, so a pending signal does not wait for another scan.
+        // Find open files before taking the mutex, so another scan can't delay a pending signal.
         let writers = OpenWriters(among: processes(), in: folder)
         let seenNanoseconds = FolderSurvey.nowNanoseconds
         return try history.withLock { history in
@@ -79,7 +79,7 @@ final class FolderActivity: Sendable {
         }
     }
 
-    /// Whether a file last seen open may be closed only because a worker process died.
+    /// Whether a previously open file may have been closed by a worker's death, while half-written.
     private static func wasAbandoned(
         _ open: OpenFileRecord, _ survey: FolderSurvey, _ workers: WorkerRecord?
     ) -> Bool {
@@ -112,7 +112,8 @@ final class FolderActivity: Sendable {
                     since = known.since
                 }
             } else if history.record.logs.contains(path) {
-                // An earlier daemon found this file to be a log; backdate it so that it stays one.
+                // An earlier daemon classified this file as a log; backdate its open time to keep
+                // it a log.
                 since = now - folder.interval
             }
             files[path] = Descriptor(status: status, since: since)

@@ -5,9 +5,9 @@ import Model
 struct FolderEnd {
     /// A scan of the folder as the program left it, with logs listed separately.
     let survey: FolderSurvey
-    /// Whether the folder counts as consistent, since the program or its workers exited unforced.
+    /// Whether the checkpoint folder counts as consistent because its writers exited by themselves.
     ///
-    /// On a rank that only hosts a launcher's workers, exit codes are known only after a stop.
+    /// On a rank that only hosts workers, as for `mpirun`, exit codes are known only after a stop.
     let isTrusted: Bool
     /// The earliest of the stop request, the program's exit and a worker's death; `nil` if unknown.
     let cut: WallTime?
@@ -31,7 +31,7 @@ struct FolderEnd {
             switch occasion {
             case .periodic, .exited: workers?.isExitCodeBlind != true && !RankFolder(paths).isIdle
             case .failed: workers == nil && (stop == nil || open.unfinished == nil)
-            // The stop signal kills a shell only after its children, so judge by how they exited.
+            // A stop kills a shell only after its children, so judge by how the children exited.
             case .killed: notes.haveChildrenExited && workers == nil
             }
         // A script that exits on the stop signal may leave a child that was still writing.
@@ -41,7 +41,7 @@ struct FolderEnd {
             isExitTrusted && abandoned == nil || workers?.vouches(forChangeAt: changed) == true
         let losses = [workers?.firstLoss(affecting: changed), workers?.unseenLoss]
         cut = (losses + [stop ?? exit]).compactMap { $0 }.min()
-        // Measure quiet time only until the workers ended, since their launcher idles longer.
+        // End the quiet time at the workers' exit: a launcher like `torchrun` idles on after them.
         var quietEnd = workers == nil ? exit : cut
         if let exit, paths.wasPaused(within: CheckpointPacker.quietTimeMin, of: exit) {
             quietEnd = nil
@@ -55,7 +55,7 @@ struct FolderEnd {
         _ survey: FolderSurvey, _ open: OpenFileRecord, cut: WallTime?, quietEnd: WallTime?
     ) -> TreePath? {
         guard let (path, nanoseconds) = survey.latestChange else { return nil }
-        // A file that the last scan saw open is unfinished, unless the folder changed since.
+        // A file open at the last scan counts as half-written, unless the folder has changed since.
         if let file = open.unfinished, nanoseconds <= open.seenNanoseconds { return file }
         guard let cut, let quietEnd else { return path }
         let changed = survey.latestChangeTime

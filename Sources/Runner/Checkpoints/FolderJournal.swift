@@ -3,31 +3,31 @@ import FileTrees
 import Glibc
 import Model
 
-/// Records, with inotify, which folders a rank renames or removes in its checkpoint.
+/// Records, with inotify, which subfolders of its checkpoint folder a rank renames or removes.
 ///
-/// Scans would miss a `tmp` folder that is created, filled and renamed between two of them. If no
-/// daemon ran during a rename, only the new name is known. A rename beyond `watchesMax` is missed,
-/// so the merge does not move other ranks' files along.
+/// Periodic scans would miss a `tmp` folder that is created, filled and renamed between two scans.
+/// If no daemon ran during a rename, only the new name is known. Renames in folders beyond the
+/// `watchesMax` limit are missed, and so are not applied to the other ranks' files when merging.
 final class FolderJournal: @unchecked Sendable {
     /// The most folders that are watched; shallower folders take precedence.
     static let watchesMax = 4_096
 
     private static let events = UInt32(IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO)
-    /// The delay before a move is saved to disk for a restarted daemon.
+    /// The delay before a folder rename is written to disk, where a restarted daemon can read it.
     private static let saveDelay = DispatchTimeInterval.milliseconds(200)
 
     private let folder: CheckpointFolder
     private let inotify: Int32
     private let source: any DispatchSourceRead
     private let queue = DispatchQueue(label: "magpie.checkpoint-journal")
-    /// The folder of each inotify watch; `queue` guards this and the fields below.
+    /// The folder of each inotify watch; this and later properties are accessed only on `queue`.
     private var watches: [Int32: TreePath] = [:]
     private var moves: [FolderMove]
     /// A pending `IN_MOVED_FROM`, which the next event may pair with a destination.
     private var leaving: (cookie: UInt32, move: FolderMove)?
     private var isSaved = true
 
-    /// Resumes from the saved moves; `nil` if the kernel has no inotify instance left.
+    /// Starts a journal from the renames saved on disk; `nil` if no inotify instance is available.
     init?(of folder: CheckpointFolder, started: WallTime) {
         let inotify = inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))
         guard inotify >= 0 else { return nil }
@@ -42,12 +42,12 @@ final class FolderJournal: @unchecked Sendable {
 
     deinit { source.cancel() }
 
-    /// The moves that a journal has written to disk.
+    /// The folder renames and removals that a `FolderJournal` has saved to disk.
     static func savedMoves(of folder: CheckpointFolder) -> [FolderMove] {
         Files.read(file(of: folder)).flatMap { try? RankPart.Notes(decoding: $0) }?.moves ?? []
     }
 
-    /// Writes all moves so far to disk; blocks.
+    /// Writes all recorded folder renames and removals to disk; blocks.
     func flush() {
         queue.sync {
             readEvents()
@@ -79,7 +79,7 @@ final class FolderJournal: @unchecked Sendable {
         }
     }
 
-    /// Whether a folder is in the checkpoint, or is one of its ancestors.
+    /// Whether `path` is inside a checkpoint folder, or is an ancestor of one.
     private func matters(_ path: TreePath) -> Bool {
         folder.contains(path) || folder.paths.contains(where: path.contains)
     }

@@ -3,16 +3,15 @@ import Foundation
 import Glibc
 import Model
 
-/// Detects log files that are reopened for each write: they only grow, for a whole interval.
+/// Detects log files that are reopened for each write: files only appended to for a whole interval.
 ///
-/// Growth counts as appending if the file's first bytes and its former last bytes are unchanged.
+/// A file counts as appended to if its first bytes and its former last bytes are unchanged.
 struct GrowingFiles {
-    /// A file as it was last seen.
     private struct Mark: Codable, Equatable {
         var inode: UInt64
         var sizeBytes: UInt64
         var changedNanoseconds: Int64
-        /// The digest of the file's first and last bytes, once it has grown.
+        /// A digest of the file's first and last bytes; `nil` until the file has been seen to grow.
         var sample: String?
     }
 
@@ -27,7 +26,7 @@ struct GrowingFiles {
     private static let sampleSizeBytes: UInt64 = 16 << 10
 
     private let folder: CheckpointFolder
-    /// The file that saves each log's last seen state, for the final checkpoint and restarts.
+    /// The file that persists each log's last state, for the final checkpoint and daemon restarts.
     private let recordFile: String
     private var files: [TreePath: File] = [:]
 
@@ -40,7 +39,7 @@ struct GrowingFiles {
         }
     }
 
-    /// Scans the folder, listing the logs and `others` separately; blocks.
+    /// Scans the checkpoint folder, listing log files and `others` apart from the rest; blocks.
     mutating func survey(settingAside others: Set<TreePath>) throws -> FolderSurvey {
         let before = logMarks
         let survey = try folder.survey(settingAside: others.union(before.keys))

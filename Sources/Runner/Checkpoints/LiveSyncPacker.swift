@@ -3,22 +3,22 @@ import Model
 
 /// Stores all changes to a live-sync task's `/work`, regardless of ignore rules.
 ///
-/// A possibly half-written file keeps its previous version, and does not block the rest. The named
-/// (`--checkpoint`) folders are stored or kept as a unit.
+/// For a file that may be half-written, the previous version is reused, so other files are not held
+/// up. The `--checkpoint` folders are updated all together or not at all.
 struct LiveSyncPacker: Sendable {
     /// The files that may be half-written.
     struct Doubts {
         var paths: Set<TreePath>
         /// Whether the `--checkpoint` folders may be half-written.
         var hasNamed = false
-        /// Whether this is the final tree, which must list the skipped files for the user.
+        /// Whether this is the attempt's last sync, which must list skipped files for the user.
         var isFinal = false
     }
 
     let folder: CheckpointFolder
     private let packer: CheckpointPacker
 
-    /// How long before a kill a file may have been opened without any scan seeing it.
+    /// The time span before a kill in which a file may have been opened unnoticed by any scan.
     private static let unseenTime = LiveSyncWatch.pause + CheckpointPacker.quietTimeMin
 
     /// Makes a packer; `nil` without live sync, or if `--checkpoint` covers all of `/work`.
@@ -37,7 +37,7 @@ struct LiveSyncPacker: Sendable {
             open: open.filter { path in !named.contains { $0.contains(path) } })
     }
 
-    /// Why the `--checkpoint` folders cannot be stored even when quiet.
+    /// Why the `--checkpoint` paths can't be stored even in a quiet moment: not a folder, or empty.
     static func flaw(in survey: FolderSurvey) -> CheckpointFailure? {
         if survey.finding == .notFolder { return CheckpointFailure(.notFolder) }
         return survey.hasFiles ? nil : CheckpointFailure(.empty)
@@ -76,8 +76,9 @@ struct LiveSyncPacker: Sendable {
             if files.items.isEmpty, previous == nil, folder.lastTree == nil { return .unchanged }
             let tree = try files.write(into: writer)
             try writer.commit(tree)
-            // If files became busy after the scan, the tree lacks their changes. Record the tree's
-            // digest as the version: no scan matches that, so the next round packs again.
+            // If the set of busy files changed since the scan, the tree may lack changes. Then
+            // record its digest as the folder's version: no scan matches that, so the next sync
+            // repacks.
             folder.remember(tree.digest, as: doubts.paths == look.open ? look.version : tree.digest)
             return tree.digest == previous ? .unchanged : .stored(tree)
         }
@@ -124,7 +125,7 @@ struct LiveSyncPacker: Sendable {
         return CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
     }
 
-    /// The newest tree on this node; it may be newer than `previous`, which awaits replication.
+    /// The newest locally stored live-sync tree; `previous`, the core's, may lag behind it.
     private func latestTree(_ previous: BlobDigest?) -> (tree: BlobDigest, reader: TreeReader)? {
         for case let tree? in [folder.lastTree, previous, folder.startTree] {
             if let reader = try? packer.blobs.reader(of: tree) { return (tree, reader) }

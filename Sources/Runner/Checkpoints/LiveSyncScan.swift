@@ -3,14 +3,14 @@ import Model
 
 /// One metadata-only scan of the files that live sync stores individually.
 struct LiveSyncScan {
-    /// The status of each path that the task wrote; folders omit their redundant size and times.
+    /// The status of each path that the task wrote; folders' redundant sizes and times are zeroed.
     private var entries: [TreePath: FileStatus] = [:]
     /// The files that are open for writing.
     let open: Set<TreePath>
-    /// A digest that reflects every change, except to the content of `open` files.
+    /// A digest of the scanned metadata, which reflects all changes except writes to `open` files.
     let version: BlobDigest
 
-    /// Scans the files that the task wrote, except in the folders `whole`.
+    /// Scans the files that the task wrote, skipping the folders listed in `whole`.
     init(of work: WorkFolder, without whole: [TreePath], open: Set<TreePath>) throws {
         var (entries, hasher) = ([TreePath: FileStatus](), BlobHasher())
         var options = PackOptions()
@@ -37,7 +37,7 @@ struct LiveSyncScan {
         (self.entries, self.open, version) = (entries, open, hasher.digest())
     }
 
-    /// The paths open in either scan, or added, removed or changed between the two.
+    /// The paths that are open in this scan or in `later`, or that differ between the two scans.
     func busyPaths(until later: LiveSyncScan) -> Set<TreePath> {
         let changed = entries.filter { later.entries[$0.key] != $0.value }.keys
         let new = later.entries.keys.filter { entries[$0] == nil }

@@ -2,9 +2,9 @@ import FileTrees
 import Glibc
 import Model
 
-/// Finds the closed, quiet files of a running live-sync task, and stores them.
+/// Stores a running task's files for live sync, once they are closed and no longer changing.
 ///
-/// The named (`--checkpoint`) folders are stored at their own interval, once all are quiet.
+/// The `--checkpoint` folders are stored at their own interval, in a quiet moment of them all.
 final class LiveSyncWatch: @unchecked Sendable {
     /// The delay between two scans of the open files.
     static let pause: Duration = .seconds(1)
@@ -28,7 +28,7 @@ final class LiveSyncWatch: @unchecked Sendable {
         if !isStopping { named?.glance() }
     }
 
-    /// Stores the live-sync files; blocks for a quiet moment and the read.
+    /// Stores the files for live sync, blocking while it waits for a quiet moment and reads them.
     ///
     /// - Parameters:
     ///   - previous: The tree that the core knows.

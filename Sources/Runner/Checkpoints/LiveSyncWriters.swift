@@ -7,7 +7,7 @@ final class LiveSyncWriters: Sendable {
     private struct History {
         var latest: Set<TreePath>
         var recorded: Set<TreePath>
-        /// The files open when the stop began; the program may have closed them unfinished.
+        /// The files open for writing when the task's stop began; they may be left incomplete.
         var atStop: Set<TreePath>?
     }
 
@@ -21,7 +21,7 @@ final class LiveSyncWriters: Sendable {
         history = Mutex(History(latest: recorded, recorded: recorded))
     }
 
-    /// The files that were open at the stop, or in either of the last two scans.
+    /// The files that were open for writing when the task was stopped, or in the last two scans.
     ///
     /// One scan is not enough: the last may have run after the writer was killed.
     static func recorded(in folder: CheckpointFolder) -> Set<TreePath> {
@@ -29,7 +29,7 @@ final class LiveSyncWriters: Sendable {
         return Set(bytes.split(separator: 0).compactMap { TreePath(valid: Array($0)) })
     }
 
-    /// The files that are open now; blocks.
+    /// Scans for the files that are now open for writing; blocks.
     @discardableResult
     func look() -> Set<TreePath> {
         let open = OpenWriters(among: processes(), in: folder).paths

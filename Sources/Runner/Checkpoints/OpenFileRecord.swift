@@ -2,11 +2,11 @@ import FileTrees
 
 /// The files found open for writing, saved for the final checkpoint and daemon restarts.
 struct OpenFileRecord: Equatable {
-    /// The log files: those open for a whole checkpoint interval.
+    /// The files treated as logs, because they stayed open for a whole checkpoint interval.
     var logs: Set<TreePath> = []
     /// An arbitrary non-log file that was open for writing, and so may be half-written.
     var unfinished: TreePath?
-    /// When `unfinished` was seen, by the clock that timestamps files.
+    /// When the `unfinished` file was seen open, by the clock that timestamps files.
     var seenNanoseconds: Int64 = 0
 
     /// The encoded record: the time, `unfinished` and `logs`, separated by NUL bytes.

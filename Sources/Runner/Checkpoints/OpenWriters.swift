@@ -8,7 +8,7 @@ struct OpenWriters {
     /// The files with a writable shared mapping, which can change without a new timestamp.
     private(set) var mapped: Set<TreePath> = []
 
-    /// Finds the files in `/proc`, which shows paths as the container sees them.
+    /// Finds the files that `processes` have open for writing, from the container paths in `/proc`.
     init(among processes: [pid_t], in folder: CheckpointFolder) {
         let names = folder.names
         func inFolder(_ name: some Collection<UInt8>) -> TreePath? {

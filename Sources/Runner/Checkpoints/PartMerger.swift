@@ -33,8 +33,8 @@ struct PartMerger {
                     let remark = CheckpointRemark(.rankZeroOnly, detail: "the node of rank \(rank)")
                     return merge(alone, request, remark: remark)
                 }
-                // A part that lists no pre-existing files is rank 0's whole folder. Discard the
-                // earlier merge state, or files that were deleted since would remain.
+                // A part without `notes.initial` holds rank 0's whole checkpoint folder. Discard
+                // the earlier merge state, or files deleted since the last merge would remain.
                 if part.notes.initial == nil { shared = SharedFolder(after: nil) }
                 try shared.add(part, of: rank, from: reader)
                 ends.add(part.notes.end, of: rank, hasWritten: shared.writers.contains(rank))

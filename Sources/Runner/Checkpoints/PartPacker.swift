@@ -12,7 +12,7 @@ struct PartPacker: Sendable {
 
     /// The file with the `RankPart.Notes` recorded before the program started.
     private var startFile: String { "\(folder.records)/part-start" }
-    /// A file that marks rank 0, whose part also includes files unchanged since the start.
+    /// A marker file present only on rank 0, whose checkpoint part includes unchanged files too.
     private var leaderMark: String { "\(folder.records)/part-leader" }
 
     /// When `prepare` ran; `nil` if the container is no rank, or an older release started it.
@@ -64,7 +64,8 @@ struct PartPacker: Sendable {
         return try RankPart(listing, notes).write(into: writer)
     }
 
-    /// The non-empty folders that the rank changed next to a checkpoint folder or its ancestors.
+    /// The non-empty folders changed by the rank that are siblings of a checkpoint folder or of one
+    /// of its ancestors.
     private var outside: Set<TreePath> {
         guard let start = prepared else { return [] }
         var found: Set<TreePath> = []

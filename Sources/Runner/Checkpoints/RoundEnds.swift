@@ -1,10 +1,10 @@
 import FileTrees
 import Model
 
-/// Decides whether the ended ranks' folders together hold one complete save.
+/// Decides whether the checkpoint folders of ended ranks together form one complete checkpoint.
 ///
-/// Checking each folder is not enough: one rank may be killed just before a save, while another
-/// still writes its shard.
+/// Checking each folder is not enough: one rank may be killed just before saving its shard, while
+/// another rank is still writing.
 struct RoundEnds {
     private struct Rank {
         let number: Int
@@ -21,7 +21,7 @@ struct RoundEnds {
         self.hasLauncher = hasLauncher
     }
 
-    /// Adds the next rank; `end` is `nil` while it still runs.
+    /// Records how rank `number` ended; ignores a running rank, whose `end` is `nil`.
     mutating func add(_ end: RankPart.End?, of number: Int, hasWritten: Bool) {
         if let end { ranks.append(Rank(number: number, end: end, hasWritten: hasWritten)) }
     }
@@ -37,10 +37,10 @@ struct RoundEnds {
             return Self.interrupted("\(FileTreeError.quoted("\(file)")) on rank \(rank.number)")
         }
         let killed = ranks.filter { $0.end.trust == .none }
-        // Killed ranks that never wrote are harmless: one rank may save for all.
+        // Ignore killed ranks that wrote no files: one rank may write the checkpoint for all.
         let areBystanders = !killed.contains(where: \.hasWritten)
-        // If a killed rank had written files, distrust the stopped ranks too: a save that they
-        // began on the stop signal may lack the killed rank's shard.
+        // If a killed rank had written files, distrust the gracefully stopped ranks too: a
+        // checkpoint that they began on the stop signal may lack the killed rank's shard.
         let cutShort = killed + (areBystanders ? [] : ranks.filter(\.end.wasStopped))
         guard let first = cutShort.min(by: { $0.end.cut < $1.end.cut }) else { return nil }
         let late = ranks.first { rank in

@@ -5,7 +5,7 @@ import Model
 struct ChunkResults {
     let paths: ContainerPaths
 
-    /// The members of an ended chunk that are not known to have succeeded; blocks.
+    /// The array members of an ended chunk that are not known to have succeeded; blocks.
     ///
     /// It reads only the raw log, so it works without the blob store and after a restart.
     ///
@@ -47,8 +47,9 @@ struct ChunkResults {
         return log
     }
 
-    /// How much of a log's end to read to get every member's result, even from a killed chunk.
+    /// How much of a log's end to read for all array members' results, even if the chunk was
+    /// killed.
     ///
-    /// `magpie-chunk` rewrites its summary, under 40 KiB, at least every 640 KiB of log.
+    /// `magpie-chunk` repeats its summary, under 40 KiB, at least once per 640 KiB of log.
     private static let resultsSizeBytes: UInt64 = 1 << 20
 }

@@ -23,7 +23,7 @@ struct ChunkStager: Sendable {
             var entry: [UInt8]?
             try members(of: chunk) { entry = $1 }
             let text = entry.flatMap { String(validating: $0, as: UTF8.self) }
-            // The runtime's configuration is JSON, which cannot hold bytes that are not UTF-8.
+            // Run the array member directly only if its entry is UTF-8, as `config.json` requires.
             if entry == nil || text != nil { return try plan.runningMember(of: chunk, entry: text) }
         }
         let program = try usableProgram(for: plan)

@@ -13,7 +13,7 @@ extension ContainerPlan {
             || MemberTemplate(spec)?.variesProgram == true
     }
 
-    /// The plan for running a chunk's only member directly.
+    /// Returns a plan that runs a chunk's only array member directly, without `magpie-chunk`.
     func runningMember(of chunk: ChunkSpec, entry: String?) throws -> ContainerPlan {
         var plan = self
         var settings = ["MAGPIE_ARRAY_ID=\(chunk.array)", "MAGPIE_ARRAY_INDEX=\(chunk.indices[0])"]
@@ -33,7 +33,9 @@ extension ContainerPlan {
         return plan
     }
 
-    /// The plan in which `magpie-chunk` runs the members; both paths are real host paths.
+    /// Returns a plan in which `magpie-chunk` runs the chunk's array members.
+    ///
+    /// `program` and `memberFile` are real paths on the host.
     func runningMembers(of chunk: ChunkSpec, program: String, memberFile: String) -> ContainerPlan {
         var plan = self
         plan.spec.command = [Self.chunkProgramTarget, Self.memberFileTarget] + spec.command

@@ -2,9 +2,9 @@ import FileTrees
 import Glibc
 import Model
 
-/// Writes the list of members that `magpie-chunk` runs; `Sources/Chunk/members.c` reads it.
+/// Writes the list of array members for `magpie-chunk`; `Sources/Chunk/members.c` reads it.
 struct MemberFile {
-    /// Yields each member's index, and its entry if the array has entries.
+    /// Yields each array member's index, and its entry if the array has entries.
     typealias Members = ((UInt32, [UInt8]?) throws -> Void) throws -> Void
 
     let chunk: ChunkSpec
@@ -45,7 +45,7 @@ struct MemberFile {
         guard file.write(buffer) else { throw Files.failure("write", path) }
     }
 
-    /// Widens a glob to one whose only wildcard is `*`, matching any bytes.
+    /// Converts a glob to a broader one that uses only `*`, which here matches any bytes.
     private static func widened(_ pattern: String) -> String {
         guard let path = try? TreePath(pattern), !path.isRoot else { return "*" }
         let text = path.description.replacing("**/", with: "*").replacing("?", with: "*")

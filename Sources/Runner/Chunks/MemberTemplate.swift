@@ -1,6 +1,6 @@
 import Model
 
-/// Substitutes a member's entry, index or grid values in an array's arguments and environment.
+/// Substitutes an array member's entry, index or grid values into arguments and environment.
 struct MemberTemplate {
     /// One array member's arguments and variables, after substitution.
     struct Edits {
@@ -53,7 +53,7 @@ struct MemberTemplate {
         return edits
     }
 
-    /// Fills a word's placeholders, but not `${NAME}`; `nil` if it has none.
+    /// Substitutes the placeholders in `word`, leaving `${NAME}` alone; `nil` if there are none.
     private static func fill(_ word: String, _ values: [Value], _ roomBytes: inout Int)
         throws(WorkInputs.Failure) -> [UInt8]?
     {

@@ -25,7 +25,8 @@ package struct ClientFolder: Sendable {
         try Files.listenForAll(at: source(of: TaskClient.socket), draft: "\(directory)/socket")
     }
 
-    /// Fills the folder, and returns a plan that mounts it and `program`, the node's client.
+    /// Populates the client folder, and returns a plan that mounts it and the client binary
+    /// `program`.
     ///
     /// - Throws: `ContainerFailure` if the task's root file system cannot run the client.
     func stage(_ plan: ContainerPlan, program: String?) throws -> ContainerPlan {
@@ -68,7 +69,7 @@ package struct ClientFolder: Sendable {
         let own =
             (plan.spec.isSupervisedJob ? "\(TaskClient.slurmCommands):" : "") + TaskClient.commands
         let given = plan.spec.environment.last { $0.hasPrefix("PATH=") }?.dropFirst("PATH=".count)
-        // A job submitted from a job inherits this prefix; do not add it twice.
+        // A job submitted from another job inherits this `PATH` prefix; do not add it twice.
         let rest = (given ?? Programs.usualPath[...]).trimmingPrefix("\(own):")
         plan.spec.environment = BundleWriter.merge(plan.spec.environment, ["PATH=\(own):\(rest)"])
         guard plan.tree.entry("/etc/profile") != nil,

@@ -3,7 +3,7 @@ import Model
 
 /// Determines how a created container ended.
 ///
-/// Each function runs on the container's queue, returns the final event, and emits any others.
+/// Each method runs on the container's queue, emits preliminary events, and returns the final one.
 struct ContainerExits {
     let runtime: ContainerRuntime
     let guards: Guards
@@ -31,8 +31,8 @@ struct ContainerExits {
         let isOutOfMemory =
             verdict?.cause.isLackOfMemory ?? processes.ranOutOfMemory(paths, code: code)
         if var usage = processes.usage(of: paths) {
-            // Report the memory measured at the kill: a task that was killed to make room for
-            // others will wait until that much is free.
+            // Report the memory in use at the kill: a task that was killed to make room for others
+            // restarts only when that much is free.
             if let bytes = verdict?.memoryBytes {
                 usage.memoryPeakBytes =
                     verdict?.cause == .displaced ? bytes : max(bytes, usage.memoryPeakBytes)

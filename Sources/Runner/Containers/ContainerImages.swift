@@ -96,7 +96,7 @@ extension ProcessOverrides {
 }
 
 extension ProcessDefaults {
-    /// Returns the spec with these settings, and `root` in place of its image.
+    /// Returns `spec` with the image's settings applied, and `root` as its root file system.
     func applied(to spec: TaskSpec, root: String) -> TaskSpec {
         var spec = spec
         spec.rootfs = .directory(root)

@@ -55,9 +55,9 @@ struct ContainerJanitor {
         Files.remove(paths.exitFile)
     }
 
-    /// Removes files and cgroups that belong to no container; call it before creating any.
+    /// Removes files and cgroups that belong to no container; call it before creating containers.
     ///
-    /// Layers are moved aside and deleted later, or the lease could expire during startup.
+    /// Writable layers are deleted in the background, so that the lease does not expire at startup.
     func removeOrphans() {
         let names = Files.names(in: "\(configuration.runDirectory)/bundles")
         // Finish interrupted removals of bundles.
@@ -89,7 +89,7 @@ struct ContainerJanitor {
 
     /// Removes the node's cgroup and directories, once its containers are removed.
     ///
-    /// `keepsFiles` spares the kept folders, and the unpacked inputs if they need them.
+    /// `keepsFiles` spares the kept folders, and the unpacked inputs that those depend on.
     func purge(keepsFiles: Bool) {
         // Just-killed monitors may hold the cgroup and write to the directories until they exit.
         let end = ContinuousClock.now + Self.lastBreathMax
@@ -108,9 +108,9 @@ struct ContainerJanitor {
         Files.remove(configuration.runDirectory)
     }
 
-    /// Creates a rootless node's run directory, and removes those of earlier boots.
+    /// Creates a rootless node's run directory, and removes the run directories of earlier boots.
     ///
-    /// - Throws: `RunnerError` if root would orphan a rootless daemon's containers.
+    /// - Throws: `RunnerError` if the daemon runs as root but finds a rootless daemon's containers.
     private static func claim(_ configuration: RunnerConfiguration) throws(RunnerError) {
         let runDirectory = RunnerConfiguration.rootlessRunDirectory(
             for: configuration.dataDirectory)
@@ -144,7 +144,7 @@ struct ContainerJanitor {
         do {
             try trash.take(paths.layer)
         } catch {
-            // The move may fail on a full disk; delete in place, as this path is never reused.
+            // A full disk may prevent trashing the layer; delete in place, as the path is unique.
             sweep.add { Files.remove(paths.layer) }
         }
         Files.remove(paths.exitFile)

@@ -111,7 +111,7 @@ struct ContainerLauncher {
         }
     }
 
-    /// Makes sure that the container is in its namespace, and that the guard knows its monitor.
+    /// Checks that the container runs in `sandbox`, and registers its monitor with the guard.
     private func put(under sandbox: Sandbox, _ paths: ContainerPaths) throws(RunnerError) {
         guard let process = paths.program, sandbox.contains(process),
             let monitor = paths.monitor
@@ -131,10 +131,10 @@ struct ContainerLauncher {
                 + "\(path) read-only; \(RuntimeVersion.remedy)")
     }
 
-    /// Lets every user of the container open `/dev/stdout` and the like.
+    /// Lets every user in the container open `/dev/stdout` and the other standard streams.
     ///
-    /// They are the monitor's pipes, which only the host's root may reopen. Pipes have no path, so
-    /// this gives no access to anyone outside the container.
+    /// The streams are the monitor's pipes, which by default only the host's root may reopen. Pipes
+    /// have no path, so this gives no access to anyone outside the container.
     private func openStreams(of process: Int) {
         for path in (0...2).map({ "/proc/\(process)/fd/\($0)" })
         where Files.linkTarget(path)?.hasPrefix("pipe:") == true {
@@ -181,7 +181,9 @@ struct ContainerLauncher {
         return arguments + options.flatMap { ["--runtime-arg", $0] }
     }
 
-    /// The mount arguments for `magpie-launch`, which pins checked sources against symlink swaps.
+    /// The mount arguments for `magpie-launch`.
+    ///
+    /// It bind-mounts each checked source, so that the path cannot be swapped for a symlink later.
     private func mountArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         var arguments: [String] = []
         if let account = plan.spec.account {

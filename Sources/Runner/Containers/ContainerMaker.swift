@@ -58,7 +58,7 @@ struct ContainerMaker {
         } catch let failure as ContainerFailure {
             try planner.devices.checkHooks(after: failure, paths)
             if let end = machineFault(behind: failure, paths) { throw end }
-            // A guard's death kills containers being created; the task may run elsewhere.
+            // If the guard's death killed the container, let the task run elsewhere.
             let guards = launcher.guards
             guard guards.haveKilled(paths, instance) || lossCount != guards[paths].lossCount else {
                 throw failure
@@ -97,7 +97,7 @@ struct ContainerMaker {
     private func machineFault(behind failure: ContainerFailure, _ paths: ContainerPaths) -> (
         any Error
     )? {
-        // Check the layers' parent, since a layer with a quota reports only its own free space.
+        // Check the folder above the writable layers: a layer with a quota reports only that quota.
         let isDiskFull =
             failure.code == 125 && DiskSpace(of: resources.quota.directory)?.isFull == true
         // A "program not found" error proves that the runtime works.
@@ -115,7 +115,7 @@ struct ContainerMaker {
         let task = TaskID(at: WallTime(milliseconds: 0), using: &generator)
         let id = ContainerID(task: task, token: .zero)
         var paths = ContainerPaths(id, launcher.runtime.configuration)
-        // Keep the monitor's files in the bundle, where they trigger no events.
+        // Put the monitor's log and exit file in the bundle, so that they trigger no events.
         paths.log = paths.bundle
         paths.exits = paths.bundle
         defer {
@@ -135,7 +135,7 @@ struct ContainerMaker {
             _ = try launcher.launch(plan, paths, launcher.openSandbox(spec, paths).sandbox)
             return true
         } catch let failure as ContainerFailure {
-            // The root may lack `true`, but "not found" proves that the runtime works.
+            // The `true` program may be missing, but "not found" proves that the runtime works.
             return failure.code == 127
         } catch {
             return false

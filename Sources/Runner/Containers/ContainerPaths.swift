@@ -42,7 +42,9 @@ struct ContainerPaths: Sendable {
     func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
     /// Where the launcher bind-mounts the entry of `ContainerPlan.ownFiles` at `index`.
     func ownFile(_ index: Int) -> String { "\(bundle)/file-\(index)" }
-    /// The list of a chunk's members; in the layer, since it may be too large for the run directory.
+    /// The file that lists a chunk's array members.
+    ///
+    /// It is stored with the writable layer, since it may be too large for the run directory.
     var memberFile: String { "\(layer)/members" }
     /// The file with the number of array members that share the log, if several do.
     var memberCountMark: String { "\(log)/members" }
@@ -126,7 +128,8 @@ struct ContainerPaths: Sendable {
 
     /// The exit code that conmon recorded, once the program has exited.
     ///
-    /// If the program's `parent` was killed before passing the code on, `heldExitFile` has it.
+    /// If the `magpie-chunk` parent was killed before passing it on, it is read from
+    /// `heldExitFile`.
     var exitCode: Int32? {
         Files.number(exitFile).map { $0 == 128 + SIGKILL ? Files.number(heldExitFile) ?? $0 : $0 }
     }
@@ -151,7 +154,7 @@ struct ContainerPaths: Sendable {
     /// The container's PID namespace, if it is still alive.
     var sandbox: Sandbox? { recordedSandbox.flatMap { $0.isAlive ? $0 : nil } }
 
-    /// The namespace created for the container, even if it has ended.
+    /// The PID namespace recorded for the container, whether or not that namespace still exists.
     var recordedSandbox: Sandbox? {
         guard let words = Files.text(sandboxFile)?.split(separator: " "), words.count == 3
         else { return nil }
@@ -167,7 +170,7 @@ struct ContainerPaths: Sendable {
         return child.flatMap { sandbox?.contains($0) == true ? $0 : nil } ?? parent
     }
 
-    /// The `magpie-chunk` that runs the container's only program, if it has one.
+    /// The PID of the `magpie-chunk` that is the parent of the container's only program, if any.
     var parent: pid_t? { Files.exists(parentMark) ? firstProcess : nil }
 
     /// The container's first process, as created by the runtime.

@@ -2,10 +2,10 @@ import Dispatch
 import Glibc
 import Model
 
-/// Has the guard freeze and thaw `--on-partition pause` containers, and tells the core.
+/// Has the guard freeze and thaw `--on-partition pause` containers, and reports that to the core.
 ///
-/// Only the guard thaws a container that will keep running, so a thaw cannot race its deadline.
-/// Functions about one container run on its queue.
+/// Only the guard resumes containers, so a thaw cannot race with the lease deadline. Methods that
+/// concern one container run on that container's queue.
 struct ContainerPauses: Sendable {
     let guardian: Guard
     let runtime: ContainerRuntime
@@ -13,9 +13,9 @@ struct ContainerPauses: Sendable {
     let sessions: ExecSessions
     let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
 
-    /// Makes the guard freeze a started container at the deadline instead of killing it.
+    /// Makes the guard freeze a started container when the lease ends, instead of killing it.
     ///
-    /// This must follow the start, since the runtime would hang starting a frozen container.
+    /// Call this only after the start, since the runtime would hang starting a frozen container.
     func begin(_ paths: ContainerPaths) {
         guard paths.binding == .pauses, let sandbox = paths.sandbox,
             let freezer = runtime.processes.cgroups.freezer(ofOccupied: paths.group)
@@ -41,7 +41,7 @@ struct ContainerPauses: Sendable {
         }
     }
 
-    /// Thaws a container; a guard that did not reply may still thaw it later.
+    /// Asks the guard to thaw a container; if the guard does not reply, it may still do so later.
     func resume(_ paths: ContainerPaths) {
         guard !sessions.isInputCut(of: paths) else {
             try? Files.write([], to: paths.inputCutMark)

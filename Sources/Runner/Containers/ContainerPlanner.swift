@@ -3,8 +3,8 @@ import Model
 
 /// Resolves and checks what a task asks for, and acquires its root file system and devices.
 ///
-/// Large images are slow, and a volume on a dead network may hang forever, so this runs before a
-/// container waits for a launch slot.
+/// This runs before the container takes a launch slot, because unpacking a large image is slow, and
+/// an unreachable network volume may hang forever.
 struct ContainerPlanner {
     let bundles: BundleWriter
     let images: ContainerImages
@@ -53,9 +53,9 @@ struct ContainerPlanner {
         return try bundles.plan(spec, skeleton: skeleton, devices: devices)
     }
 
-    /// Lets users in the task's user namespace traverse the directories above its root.
+    /// Makes the bundle and its parent directories traversable from the task's user namespace.
     ///
-    /// The other files there remain accessible only to the node's user.
+    /// Other files in those directories remain accessible only to the node's user.
     private func letThrough(to paths: ContainerPaths) {
         var directory = paths.bundle
         while directory.count > "/run".count, let slash = directory.lastIndex(of: "/") {

@@ -12,7 +12,7 @@ struct ContainerProcess {
     let isBusy: Bool
 
     init?(_ id: pid_t) {
-        // After the name in parentheses come state, parent, group and session.
+        // In `stat`, the name in parentheses precedes state, parent, process group and session.
         let status = Files.text("/proc/\(id)/stat") ?? ""
         let fields = ProcessUsage.fields(of: status)
         guard fields.count > 3, let parent = pid_t(fields[1]), let session = pid_t(fields[3])

@@ -6,7 +6,7 @@ import Model
 struct LimitEvents {
     /// The processes that were killed for lack of memory.
     var memoryKillCount: UInt64 = 0
-    /// The processes and threads that could not start.
+    /// How many processes and threads could not start because of the container's process limit.
     var refusedForkCount: UInt64 = 0
 }
 
@@ -35,7 +35,7 @@ struct ContainerProcesses {
         let note = Files.read("\(paths.runtime)/status") ?? []
         let status = (try? JSONSerialization.jsonObject(with: Data(note))) as? [String: Any]
         guard let program = status?["pid"] as? Int, program > 0 else { return nil }
-        // PIDs are reused: require our user namespace and a different PID namespace.
+        // The PID may have been reused: it must be in our user namespace but another PID namespace.
         guard let namespace = Sandbox.namespace(of: program),
             namespace != Sandbox.namespace(of: "self"),
             let users = Sandbox.namespace("user", of: program),
@@ -73,7 +73,7 @@ struct ContainerProcesses {
         guard var usage = cgroups.usage(of: group) else { return nil }
         var peak = MemoryPeak(of: paths)
         let reading = cgroups.memoryReading(of: group)
-        // Skip an ended container's reading unless it includes the kernel's peak.
+        // For an ended container, use a memory reading only if it has the kernel's peak value.
         if let reading, !hasEnded || reading.chargedPeakBytes != nil { peak.add(reading) }
         usage.memoryPeakBytes = peak.bytes
         // An OOM kill means that the limit was reached, possibly between two readings.
@@ -89,10 +89,10 @@ struct ContainerProcesses {
             processCount: UInt32(clamping: cgroups.processCount(of: group) ?? 0))
     }
 
-    /// Whether a failed container had an OOM kill.
+    /// Whether the kernel's OOM killer killed a process of a failed container.
     ///
-    /// Only the container's own counter is evidence. On cgroup v1 the kernel notifies every task in
-    /// the shared cgroup, so the monitor also marks containers that were not killed.
+    /// Only the container's own OOM counter is trusted. On cgroup v1 the kernel notifies every task
+    /// in the shared cgroup, so the monitor also flags containers that were not killed.
     func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
         // Without cgroups, a container would be blamed for others' OOM kills.
         guard code != 0, cgroups.isUsable else { return false }
@@ -101,7 +101,7 @@ struct ContainerProcesses {
         return cgroups.outOfMemoryKills(in: paths.group) > 0
     }
 
-    /// What the kernel has done to keep a container within its limits.
+    /// How often the kernel has enforced a container's memory and process limits.
     func limitEvents(of paths: ContainerPaths) -> LimitEvents {
         guard cgroups.isUsable else { return LimitEvents() }
         return LimitEvents(
@@ -111,7 +111,10 @@ struct ContainerProcesses {
 
     // MARK: Ending
 
-    /// Signals the program; with `passesShells`, via `magpie-chunk`, to reach a shell's children.
+    /// Sends a signal to the container's program.
+    ///
+    /// With `passesShells`, it is sent through `magpie-chunk`, so that it reaches a shell's
+    /// children.
     func signal(_ paths: ContainerPaths, _ signal: Int32, passesShells: Bool = false) {
         let parent = passesShells && ![SIGKILL, SIGSTOP].contains(signal) ? paths.parent : nil
         guard paths.sandbox != nil, let process = parent ?? paths.program else { return }
@@ -123,19 +126,19 @@ struct ContainerProcesses {
 
     /// Makes the container end with its program, without waiting for leftover processes.
     func endWait(_ paths: ContainerPaths) {
-        // `magpie-chunk` treats SIGURG as this command only if sent with `sigqueue`.
+        // SIGURG tells `magpie-chunk` not to wait for leftover processes, if sent by `sigqueue`.
         if let parent = paths.parent { sigqueue(parent, SIGURG, sigval(sival_int: 0)) }
     }
 
-    /// Kills the program, lets its parent pass on the exit code, then kills the rest.
+    /// Kills the program, waits for `magpie-chunk` to report its exit code, then kills the rest.
     ///
-    /// If the stop signal ended the program just before, that exit code is kept.
+    /// If the stop signal had just ended the program, the exit code from that signal is kept.
     func endProgramFirst(_ paths: ContainerPaths) {
         if paths.wasStarted, !Cgroups.isFrozen(paths.group), let parent = paths.parent {
             if paths.program == parent {
                 endWait(paths)
             } else {
-                // Wait until the parent is idle, which means that it has forwarded the stop signal.
+                // Wait until `magpie-chunk` is idle, and so has forwarded the stop signal.
                 for _ in 0..<Self.parentRoundsMax {
                     guard ContainerProcess(parent)?.isBusy == true else { break }
                     usleep(1_000)

@@ -7,7 +7,7 @@ struct ContainerRecovery {
     let guards: Guards
     let rotator: LogRotator
 
-    /// The report for the core, the state machine's event, and the monitor's PID if alive.
+    /// A recovered container's report to the core, state machine event, and live monitor's PID.
     typealias Finding = (AdoptedContainer, ContainerStateMachine.Event, monitor: pid_t?)
 
     func find(_ paths: ContainerPaths) -> Finding {
@@ -45,23 +45,24 @@ struct ContainerRecovery {
         return (found, .adopted(made, wasStarted: wasStarted), monitor)
     }
 
-    /// Prevents a runtime called by an earlier daemon from still starting the program.
+    /// Keeps an OCI runtime process left by an earlier daemon from starting the container's
+    /// program.
     ///
     /// Otherwise the program could run here after being reported as unstarted, and again elsewhere.
     private func closeStartGate(of paths: ContainerPaths) {
-        // Only crun can be stopped by renaming its FIFO: it removes the FIFO before it starts the
-        // program, while runc does so afterwards.
+        // Renaming the start FIFO prevents a start only with crun, which removes the FIFO before it
+        // starts the program; runc does so afterwards.
         guard !runtime.configuration.isRunc, Files.exists(paths.startedMark),
             rename(paths.startGate, paths.closedGate) == 0
         else { return }
-        // Unblock a runtime that waits on the FIFO for a dead container; it then fails.
+        // If the container died, a runtime may be blocked on this FIFO; opening it makes that fail.
         Descriptor(path: paths.closedGate, O_RDWR | O_NONBLOCK)?.close()
     }
 
-    /// The finding for a program whose exit the monitor has recorded; otherwise `nil`.
+    /// The recovered state of a container if the monitor recorded its exit; otherwise `nil`.
     private func findExit(_ paths: ContainerPaths) -> Finding? {
         guard let code = paths.exitCode else { return nil }
-        // The guard normally kills leftovers, but may have died before the program.
+        // Kill leftover processes: the guard normally does, but may have died before the program.
         runtime.processes.endAll(paths)
         if !Files.exists(paths.endedMark) { _ = rotator.finish(paths) }
         paths.markLogEnded()

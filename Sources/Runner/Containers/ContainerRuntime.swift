@@ -32,7 +32,7 @@ struct ContainerRuntime {
         let result = try Programs.run(
             sealed.path, options + ["start", "\(paths.id)"], witness: witness,
             environment: environment)
-        // A short program may end before the runtime does, which is no failure.
+        // Ignore a runtime error if the program started: a short one may exit before the runtime.
         return result.code == 0 || paths.wasStarted ? nil : Self.failure(result.output, "start")
     }
 

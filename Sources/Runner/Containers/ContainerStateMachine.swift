@@ -5,7 +5,7 @@ import Model
 ///
 /// Late or repeated events are ignored, so a container is created, started and ended at most once.
 struct ContainerStateMachine {
-    /// A created container's program and guard.
+    /// A created container's program PID and guard instance.
     struct Made: Equatable {
         /// The program's PID; it may have exited before its monitor reports that.
         var program: pid_t?
@@ -52,7 +52,7 @@ struct ContainerStateMachine {
         case forgotten
     }
 
-    /// The state of a container that is not in the table.
+    /// The state of a container that `ContainerTable` does not list.
     static let forgotten = ContainerStateMachine(state: .forgotten)
     static let named = ContainerStateMachine(state: .named)
 
@@ -78,7 +78,7 @@ struct ContainerStateMachine {
         case (_, .monitorDied): return made.map { .investigateMonitor($0, wasStarted: isRunning) }
         case (.named, .ended), (.creating, .ended): state = .aborted
         case (.created, .ended), (.started, .ended): state = .ended
-        // Forget a container that a late command re-added, as no `remove` will follow.
+        // Also forget a container whose state a late command recreated: no `remove` will follow.
         case (_, .removed), (.named, .logDeleted), (.aborted, .logDeleted):
             self = .forgotten
             return .release
@@ -87,7 +87,7 @@ struct ContainerStateMachine {
         return nil
     }
 
-    /// The container's program and guard, from its creation to its end.
+    /// The container's program PID and guard instance; `nil` before creation and after its end.
     var made: Made? {
         switch state {
         case .created(let made), .started(let made): made

@@ -24,7 +24,7 @@ final class ContainerTable: Sendable {
         }
     }
 
-    /// The container's queue, unless a hung creation could block it.
+    /// The container's queue; `nil` until creation is over, as a hung creation would block it.
     func queuePastCreation(of id: ContainerID) -> DispatchQueue? {
         entries.withLock { $0[id].flatMap { $0.lifecycle.isPastCreation ? $0.queue : nil } }
     }

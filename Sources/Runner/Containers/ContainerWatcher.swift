@@ -79,7 +79,7 @@ final class ContainerWatcher: @unchecked Sendable {
         }
     }
 
-    /// Reads one batch of events, so that a program that logs nonstop cannot starve the others.
+    /// Reads just one batch of inotify events, so that one busy log cannot starve other containers.
     private func readEvents() {
         let batch = EventBatch()
         let context = Unmanaged.passUnretained(batch).toOpaque()

@@ -5,12 +5,14 @@ import Model
 /// Programs derive seeds and temporary names from PIDs, so an array's chunks need different PIDs,
 /// even across nodes.
 struct FirstProcessID {
-    /// The position in the kernel's PID range, in units of 2⁻³²; never 0 (the kernel's default).
+    /// The first PID as a fraction of the kernel's PID range, in units of 2⁻³².
+    ///
+    /// It is never 0, which would select the kernel's default.
     let fraction: UInt32
 
-    /// Spreads chunks over the PID range by reversing the bits of the chunk's number.
+    /// Picks the first PID, spreading an array's chunks over the PID range by bit reversal.
     ///
-    /// For any chunk count, the gaps are at least half those of an even spread.
+    /// For any number of chunks, first PIDs are at least half as far apart as with even spacing.
     init(of task: TaskID, chunk: ChunkSpec?) {
         let start = UInt32(truncatingIfNeeded: (chunk?.array ?? task).encoded.fnv1a() >> 16)
         let offset = (0..<32).reduce(0 as UInt32) {

@@ -4,10 +4,10 @@ import Glibc
 import Model
 import Synchronization
 
-/// The daemon's side of `magpie-guard`, which ends containers when the node's lease ends.
+/// The daemon's connection to `magpie-guard`, which ends containers when the node's lease ends.
 ///
-/// A guard outlives its daemon, and a new daemon finds it by its socket. If there is none, one is
-/// started; an earlier guard's containers are dead by then. Its methods may block.
+/// A guard outlives its daemon, and a new daemon finds it by its socket. If no guard runs, one is
+/// started; an earlier guard's containers are dead by then. The methods may block.
 final class Guard: @unchecked Sendable {
     /// Identifies one guard process; an earlier guard's containers have died with it.
     ///
@@ -27,7 +27,7 @@ final class Guard: @unchecked Sendable {
     private var lastLossCount = 0
     /// How many containers were frozen when the guard was last armed.
     private var frozenCount = 0
-    /// Whether the guard was released; reconnecting would keep it from exiting.
+    /// Whether the daemon disconnected for good; reconnecting would keep the guard from exiting.
     private var isReleased = false
     /// The end of the node's lease, which is the deadline to arm the guard with.
     private let wanted = Mutex<Instant?>(nil)
@@ -52,22 +52,22 @@ final class Guard: @unchecked Sendable {
         arming.async { [self] in arm() }
     }
 
-    /// Sends the guard the `wanted` deadline for all lease-bound containers.
+    /// Sends the guard the current lease deadline, which applies to all lease-bound containers.
     func arm() {
         lock.withLock {
-            // Reconnect after a timeout: a disconnected guard exits with its last container, which
-            // would seem to have been killed. If no guard runs, `open` arms the next one.
+            // Reconnect after a timeout: a disconnected guard exits when its last container ends,
+            // and the container would then look killed. If no guard runs, `open` arms a new one.
             for _ in 0..<2 where connection >= 0 || reach() {
                 if (try? armAsWanted()) != nil { return }
             }
         }
     }
 
-    /// Arms the guard with the `wanted` deadline; true if that worked or no guard is running.
+    /// Sends the guard the current lease deadline; returns `true` on success, or if no guard runs.
     func confirm() -> Bool {
         lock.withLock {
             guard !isReleased else { return false }
-            // Only these two errors prove that no guard is still running with a later deadline.
+            // Only ENOENT and ECONNREFUSED prove that no guard still runs with a later deadline.
             if connection < 0, !reach() { return errno == ENOENT || errno == ECONNREFUSED }
             return (try? armAsWanted()) != nil
         }
@@ -116,7 +116,7 @@ final class Guard: @unchecked Sendable {
 
     /// Sends a request that only the pausing guard supports; `nil` if there is no reply.
     ///
-    /// It arms the guard with the wanted deadline first, and never starts a guard.
+    /// It sends the current lease deadline first, and never starts a guard.
     func control(_ verb: String, _ sandbox: Sandbox, file: String = "") -> String? {
         lock.withLock {
             guard connection >= 0 || reach(), (try? armAsWanted()) != nil else { return nil }
@@ -266,7 +266,7 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// Whether a process lives in this namespace.
     func contains(_ process: pid_t) -> Bool { Sandbox.namespace(of: process) == namespace }
 
-    /// A namespace's inode; `nil` for a process that is gone, or has begun to end.
+    /// The inode of a process's namespace; `nil` if the process has exited or is exiting.
     static func namespace(_ kind: String = "pid", of process: some CustomStringConvertible)
         -> UInt64?
     {
@@ -281,7 +281,8 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// Ends every process in the namespace, and waits until none is left; 5 s at most.
     func end() {
         guard let ending = Descriptor(process: process) else { return }
-        // An exiting init has no namespace in `/proc`; wait for it anyway, as it exits last.
+        // `/proc` shows no namespace for an init process that is exiting. Wait for it anyway: it
+        // exits after all other processes in the namespace.
         let found = Sandbox.namespace(of: process)
         if found == namespace { Glibc.kill(process, SIGKILL) }
         if found == namespace || found == nil { ending.awaitInput(until: .now + .seconds(5)) }

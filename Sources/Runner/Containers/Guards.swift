@@ -1,10 +1,10 @@
 import Dispatch
 import Model
 
-/// A node's two guards: when the lease ends, one kills containers and the other freezes them.
+/// A node's two guards: when the lease ends, one kills its containers and one freezes its own.
 ///
-/// They are separate processes because a guard's death kills its containers, and because a guard of
-/// an older release outlives its daemon.
+/// They are separate processes because a guard's death kills its containers, and because a guard
+/// started by an older release keeps running after a daemon upgrade.
 struct Guards: Sendable {
     /// What happens to a container when the lease ends; the raw value is stored in its bundle.
     enum Binding: Character {
@@ -22,7 +22,7 @@ struct Guards: Sendable {
         }
     }
 
-    /// The killing guard; it also serves containers that are not bound to the lease.
+    /// The guard that kills containers when the lease ends; it also hosts those without a lease.
     let killing: Guard
     let pausing: Guard
 

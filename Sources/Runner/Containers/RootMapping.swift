@@ -14,9 +14,9 @@ final class RootMapping: Sendable {
         (self.configuration, self.guardian) = (configuration, guardian)
     }
 
-    /// Replaces the spec's account with a user namespace, if it has a `rootAccount`.
+    /// Returns the spec with a user namespace instead of its account, if it has a `rootAccount`.
     ///
-    /// If the node cannot do that, the task runs as the account's user.
+    /// If the node does not support this mapping, the task runs as the account's user.
     func apply(
         to spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String]
     ) throws(RunnerError) -> TaskSpec {
@@ -51,7 +51,7 @@ final class RootMapping: Sendable {
         return "this node needs Linux 5.19, and ID-mapped mounts for its data directory"
     }
 
-    /// A note for the user if a leftover 0.3.0 guard created the namespace without mapping root.
+    /// A note for the user if a release 0.3.0 guard did not map the container's root to `account`.
     static func note(on sandbox: Sandbox, for account: UnixAccount) -> String? {
         guard let root = sandbox.mappings("uid_map").first?["hostID"], root != account.user
         else { return nil }

@@ -2,11 +2,11 @@ import CShims
 import Foundation
 import Glibc
 
-/// A sealed copy of crun in memory, from which containers are created and started.
+/// A sealed in-memory copy of crun, used to create and start containers.
 ///
-/// crun normally re-executes such a copy at every start, so that no container can overwrite its
-/// binary (CVE-2019-5736). Running it from this copy skips that quarter of its work. Other runtimes
-/// and wrapper scripts run from their files.
+/// crun normally copies and re-executes itself at every start, so that no container can overwrite
+/// its binary (CVE-2019-5736). Reusing one copy saves that step, a quarter of crun's work. Other
+/// runtimes and wrapper scripts run from their files.
 final class SealedRuntime: @unchecked Sendable {
     private let runtime: String
     private let lock = NSLock()
@@ -14,7 +14,9 @@ final class SealedRuntime: @unchecked Sendable {
     private var current: (path: String, files: FileStamps)?
     private var copies: [Descriptor] = []
 
-    /// The most copies of crun, one per upgrade; old ones stay, as conmon may be about to run one.
+    /// The most sealed copies of crun, which gets a new one each time it is upgraded.
+    ///
+    /// Old copies are kept, since conmon may be about to execute one.
     private static let copiesMax = 16
 
     init(_ runtime: String) { self.runtime = runtime }

@@ -3,7 +3,7 @@ import Model
 
 /// How a container's devices get into its `config.json`.
 extension BundleWriter {
-    /// The mounts of the CDI specs, and those of device nodes that cannot be created.
+    /// The CDI specs' mounts, plus bind mounts of device nodes if the task is in a user namespace.
     func deviceMounts(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [OCIConfiguration.Mount] {
         var mounts = plan.devices.mounts
         for (index, mount) in mounts.enumerated()
@@ -25,7 +25,8 @@ extension BundleWriter {
 
     /// The launcher's options that create the device nodes of a task with its own user namespace.
     ///
-    /// The runtime cannot create nodes there, and bound host nodes would belong to `nobody`.
+    /// The runtime cannot create them there, and bind-mounted host devices would belong to
+    /// `nobody`.
     func nodeArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         guard plan.spec.options.hasUserNamespace, !plan.devices.nodes.isEmpty else { return [] }
         var arguments = ["--nodes", paths.deviceNodes]
@@ -43,10 +44,10 @@ extension BundleWriter {
         return arguments
     }
 
-    /// Copies `config.json` for hooks that run as root of the task's own user namespace.
+    /// Copies `config.json` for device hooks that run as root in the task's user namespace.
     ///
-    /// The file holds the task's variables, and others on the node may share that root's IDs. So
-    /// the copy is in a private folder, exposed only in the monitor's mount namespace.
+    /// The file holds the task's environment, and others on the node may share that root's host
+    /// IDs. So the copy is in a private folder, exposed only in the monitor's mount namespace.
     func writeCopyForHooks(
         _ document: [UInt8], of plan: ContainerPlan, _ paths: ContainerPaths
     ) throws(RunnerError) {
@@ -58,7 +59,7 @@ extension BundleWriter {
         }
     }
 
-    /// The launcher's options that mount the hooks' copy over `config.json`.
+    /// The launcher's options that mount the copy from `writeCopyForHooks` over `config.json`.
     func hookArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         guard plan.hasUnprivilegedHooks else { return [] }
         return ["--cover", Files.realPath(paths.copyForHooks), paths.configurationFile]
@@ -96,13 +97,14 @@ extension BundleWriter {
             let mount = Programs.locate("mount", in: ["/usr/bin", "/bin"])
         {
             document.root.readonly = false
-            // Before 1.17, crun fails a hook that ends before its input is written.
+            // Read stdin first: crun before 1.17 fails a hook that exits before its input is sent.
             let script = #"read -r _; exec "$0" -n -o remount,bind,ro "$1""#
             let arguments = ["sh", "-c", script, mount, document.root.path]
             hooks["createContainer"]?.append(.init(path: "/bin/sh", args: arguments, env: []))
         }
         guard !hooks.isEmpty else { return }
-        // Set PATH, or runc gives the hook the task's variables, like LD_PRELOAD (CVE-2025-23266).
+        // Set PATH: runc gives a hook with no environment the task's own, including LD_PRELOAD
+        // (CVE-2025-23266).
         document.hooks = hooks.mapValues { calls in
             calls.map { call in
                 var call = call
@@ -113,7 +115,7 @@ extension BundleWriter {
         document.annotations["run.oci.hooks.stderr"] = paths.hookLog
     }
 
-    /// The groups with which an exec session as another user can open the devices.
+    /// The group IDs needed to open the devices, for exec sessions that run as another user.
     func deviceGroups(_ plan: ContainerPlan) -> [UInt32] {
         mapped(plan.devices.groups + plan.devices.nodes.compactMap(\.openingGroup), plan)
     }

@@ -1,7 +1,7 @@
-/// The devices of one kind, without stale entries from an earlier GPU partitioning.
+/// The devices of one CDI kind, without stale entries from an earlier GPU partitioning.
 ///
-/// A whole GPU and its MIG slices have different names, and each has device nodes that the other
-/// lacks. Only the GPU's own device node shows that they are the same hardware.
+/// A whole GPU and its MIG slices differ in name and in some device nodes. They are recognized as
+/// the same hardware only by the GPU's device node, which they share.
 struct CurrentDevices {
     typealias Entry = DeviceCatalog.Entry
 
@@ -17,7 +17,7 @@ struct CurrentDevices {
     /// Drops stale entries; `all` must have resolved device nodes, and list later folders first.
     init(_ all: [Entry]) {
         let sets = Set(all.map(\.nodes))
-        // An entry that covers several devices never replaces another.
+        // Only an entry for a single device may supersede another entry.
         let singles = all.filter { entry in
             sets.count { $0.isStrictSubset(of: entry.nodes) } < 2
         }
@@ -34,7 +34,7 @@ struct CurrentDevices {
         }
     }
 
-    /// Whether `newer` supersedes `older`: it is in a later CDI folder, or is a MIG slice of it.
+    /// Whether `newer` supersedes `older`: it is in a later CDI folder, or a MIG slice of `older`.
     private static func replaces(_ newer: Entry, _ older: Entry) -> Bool {
         let wins =
             newer.rank == older.rank ? isSlice(newer) && !isSlice(older) : newer.rank > older.rank

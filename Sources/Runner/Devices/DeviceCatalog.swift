@@ -3,10 +3,10 @@ import Glibc
 
 /// The distinct devices in a machine's CDI specs.
 ///
-/// A spec names devices freely: NVIDIA's has each GPU by index, by UUID and under `all`, and AMD's
-/// repeats a control node in each. So devices are told apart by their device nodes.
+/// Devices are told apart by their device nodes, because names are arbitrary. NVIDIA's spec lists
+/// each GPU by index, by UUID and under `all`; AMD's repeats one control node in every device.
 package struct DeviceCatalog: Sendable {
-    /// A device that one task at a time may have.
+    /// A device that can be assigned to one task at a time.
     struct Entry: Sendable {
         /// The qualified name, such as `nvidia.com/gpu=0`.
         let name: String
@@ -15,7 +15,7 @@ package struct DeviceCatalog: Sendable {
         let edits: CDISpec.Edits
         /// The `DeviceNode.identity` of each device node that belongs to this device.
         var nodes: Set<String>
-        /// The device nodes' paths in a container, by identity.
+        /// Maps each device node's `identity` to its path in a container.
         var paths: [String: String] = [:]
         /// The device nodes that no other device of this kind has.
         var exclusiveNodes: Set<String> = []
@@ -33,18 +33,18 @@ package struct DeviceCatalog: Sendable {
     private(set) var hasUnreadableSpec = false
     /// Whether the GPUs were detected from their device nodes, because no CDI spec lists them.
     private(set) var isFromDriver = false
-    /// The stamps of the CDI folders, their specs, and the host files that the specs refer to.
+    /// File metadata for detecting changes to the CDI folders, specs, and host files in the specs.
     private var sources = FileStamps()
 
-    /// Whether the folders and files are unchanged since they were read.
+    /// Whether the CDI folders and spec files are unchanged since the catalog read them.
     package var isCurrent: Bool { sources.areCurrent }
 
     /// Where CDI specs usually are; the later folder wins.
     package static let defaultFolders = ["/etc/cdi", "/var/run/cdi"]
 
-    /// Reads the `.json`, `.yaml` and `.yml` files in some folders, which need not exist.
+    /// Reads the CDI specs (`.json`, `.yaml` and `.yml` files) in `folders`.
     ///
-    /// A missing folder is a problem only if the operator has named it.
+    /// A missing folder is reported only if the operator specified the folders (`areNamed`).
     package init(folders: [String], areNamed: Bool = false, read: (_ path: String) throws -> String)
     {
         var named: [Entry] = []
@@ -159,7 +159,7 @@ package struct DeviceCatalog: Sendable {
         return smallest.filter { !$0.exclusiveNodes.isEmpty }
     }
 
-    /// The entry with its device nodes; `nil` if it has none, or the host lacks one.
+    /// Resolves an entry's device nodes; `nil` if it lists none, or one is missing on the host.
     private mutating func withNodes(_ entry: Entry) -> Entry? {
         do throws(RunnerError) {
             let shared = Set(try entry.spec.edits.nodes.map(DeviceNode.init).map(\.identity))
@@ -192,7 +192,7 @@ extension DeviceCatalog.Entry {
     /// The minor number of the NVIDIA card that this device is, or is a slice of.
     var minor: UInt64? { edits.nodes.lazy.compactMap { GPUDriver.minor(of: $0.hostPath) }.first }
 
-    /// Whether a task with either device would also get access to the other.
+    /// Whether a task given this device would also get access to `other`, or vice versa.
     func overlaps(_ other: Self) -> Bool {
         !exclusiveNodes.isDisjoint(with: other.nodes)
             || !nodes.isDisjoint(with: other.exclusiveNodes)

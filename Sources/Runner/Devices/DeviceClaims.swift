@@ -1,10 +1,10 @@
 import Foundation
 import Model
 
-/// Tracks which container has which devices, and checks that against their processes.
+/// Tracks which container holds which devices, and checks that a holder's processes are gone.
 ///
-/// An exit is reported at most five seconds after the kill, but a process that hangs in a driver
-/// can outlast that. Its container then stays, and its devices are not reassigned.
+/// An exit is reported at most five seconds after the kill, but a process hung in a device driver
+/// can live longer. Its container is then not removed, and its devices are not reassigned.
 final class DeviceClaims: @unchecked Sendable {
     private let runtime: ContainerRuntime
     private let isOver: @Sendable (ContainerID) -> Bool
@@ -69,15 +69,16 @@ final class DeviceClaims: @unchecked Sendable {
         }
     }
 
-    /// Writes the assignment to disk, for the next daemon; call it before the container has a process.
+    /// Saves a container's device assignment for a restarted daemon; call before it has a process.
     func record(groups: @autoclosure () -> [UInt32], _ paths: ContainerPaths) throws(RunnerError) {
         guard var record = record(of: paths) else { return }
         record.groups = groups()
         try record.write(to: paths)
     }
 
-    /// Gives the task back if a device hook made container creation fail, so that a node with a
-    /// broken driver does not fail every queued task.
+    /// Leaves the task to other nodes if a CDI hook made container creation fail.
+    ///
+    /// Otherwise a node with a broken GPU driver would fail every queued task.
     func checkHooks(after failure: ContainerFailure, _ paths: ContainerPaths) throws(EarlyEnd) {
         // Match the messages with which crun and runc report a failed hook.
         guard record(of: paths) != nil, failure.code != 127,

@@ -9,7 +9,7 @@ struct DeviceEdits {
     private(set) var groups: [UInt32] = []
     /// The named resources, such as `gpu`, that the devices belong to.
     private(set) var resources: Set<String> = []
-    /// The mounts and links that were left out because the container has no place for them.
+    /// The devices' mounts and links that were skipped, as they can't be created in the container.
     private(set) var skippedFiles: [String] = []
     /// Whether the task sees the host's GPU driver, and so needs no files from NVIDIA's CDI spec.
     private(set) var hasHostDriver = false
@@ -91,10 +91,10 @@ struct DeviceEdits {
         environment.isEmpty ? image : BundleWriter.merge(image, environment + user)
     }
 
-    /// Adds the mounts to `tree`, dropping edits that would write to read-only host directories.
+    /// Adds the devices' mounts to `tree`, dropping CDI edits that write to read-only host folders.
     ///
-    /// A task without an image has the host's `/usr` read-only. The driver's libraries and their
-    /// links are there already, and its `/etc` has the host's library cache.
+    /// A task without an image does not need those edits: the host's `/usr` already has the GPU
+    /// driver's libraries and links, and the task's `/etc` has the host's library cache.
     mutating func fit(into tree: inout RootTree) {
         let root = tree
         func isReadOnly(_ path: String) -> Bool {

@@ -6,7 +6,7 @@ package struct DeviceInventory: Sendable {
     package private(set) var counts = ResourceCounts()
     /// Configuration problems for the operator to fix.
     package private(set) var warnings: [String] = []
-    /// Why tasks with an image cannot have the GPUs.
+    /// The CDI spec faults that keep tasks with an image from using the GPUs.
     package private(set) var faults: [MachineFault] = []
     /// The devices that tasks may get.
     private(set) var offered: [DeviceCatalog.Entry] = []
@@ -17,10 +17,10 @@ package struct DeviceInventory: Sendable {
     /// Makes an empty inventory.
     package init() {}
 
-    /// Offers all GPUs, and the devices of other classes that the operator has listed.
+    /// Makes an inventory of all GPUs, plus the other device classes listed in `wanted`.
     ///
-    /// A count limits how many of a resource's devices are offered. A resource without devices is
-    /// only counted, except for GPUs while a CDI spec is unreadable or still expected.
+    /// Each count caps how many devices of that resource tasks may use. A resource without devices
+    /// is a plain counter, except for `gpu` while a CDI spec is unreadable or still expected.
     package init(
         _ catalog: DeviceCatalog, counts wanted: [String: UInt32], expectsGPUSpec: Bool = false
     ) {
@@ -70,7 +70,7 @@ package struct DeviceInventory: Sendable {
             + (rest > 0 ? ["the CDI specs have \(rest) more such problems"] : [])
     }
 
-    /// Whether both offer the same amounts, and the same hardware under the same names.
+    /// Whether two inventories offer the same amounts, and the same hardware under the same names.
     package func offersSame(as other: DeviceInventory) -> Bool {
         counts == other.counts && devices == other.devices
             && offered.map(\.nodes) == other.offered.map(\.nodes)

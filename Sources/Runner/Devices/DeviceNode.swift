@@ -14,10 +14,10 @@ struct DeviceNode: Sendable {
     /// The major number of `/dev/null` and its like, which every container has anyway.
     private static let memoryMajor: UInt32 = 1
 
-    /// Takes the device numbers from the host's node, since they can change with each boot.
+    /// Resolves a CDI device node, using the host's major and minor numbers, which vary by boot.
     ///
-    /// - Throws: `RunnerError` when the host has no such node; the spec's numbers may then be
-    ///   another device's.
+    /// - Throws: `RunnerError` if the host lacks the device node; the numbers in the CDI spec could
+    ///   then belong to another device.
     init(_ node: CDISpec.Node) throws(RunnerError) {
         hostPath = Files.realPath(node.hostPath)
         permissions = node.permissions
@@ -34,7 +34,7 @@ struct DeviceNode: Sendable {
                 throw RunnerError(
                     "\(node.hostPath) \(exists ? "is not such a device node" : "does not exist")")
             }
-            // Source: major(3) and minor(3) of glibc, which are macros.
+            // Split the device ID as glibc's major(3) and minor(3) macros do.
             let id = UInt64(status.st_rdev)
             numbers = (UInt32(id >> 8 & 0xFFF), UInt32(id & 0xFF | id >> 12 & 0xFF_FF00))
             type = hostType
@@ -51,9 +51,9 @@ struct DeviceNode: Sendable {
             uid: node.uid, gid: node.gid ?? (hostType == nil ? nil : status.st_gid))
     }
 
-    /// The device node for a container, owned by the task's user if they would lack access.
+    /// The device node to create in a container, owned by `user` if that user would lack access.
     ///
-    /// Adding the user to the node's group would also expose that group's files in volumes.
+    /// Adding the user to the device's group instead would expose that group's files in volumes.
     func description(for user: ProcessUser) -> OCIConfiguration.Device {
         var device = description
         device.gid = device.gid ?? user.group
@@ -63,7 +63,7 @@ struct DeviceNode: Sendable {
         return device
     }
 
-    /// The group that the container's other users need to open the device; `nil` if none.
+    /// The group that users other than the device's owner need to open it; `nil` if none.
     var openingGroup: UInt32? {
         description.fileMode & 0o066 == 0o060 && description.gid != 0 ? description.gid : nil
     }

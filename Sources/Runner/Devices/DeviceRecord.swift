@@ -4,11 +4,11 @@ import Model
 
 /// Which devices a container has; written into its bundle before any process of it exists.
 struct DeviceRecord: Codable, Sendable {
-    /// The identities of the device nodes that only this container may have.
+    /// The identities of the device nodes that this container holds exclusively.
     ///
-    /// Names are not stable: a regenerated spec may rename a GPU, or give its name to another.
+    /// Device names would not be stable: a regenerated CDI spec may rename or swap GPUs.
     var nodes: Set<String>
-    /// The group IDs that an exec session as another user needs to open the devices.
+    /// The group IDs needed to open the devices, for exec sessions that run as another user.
     var groups: [UInt32] = []
     /// Whether a hook must run before the next task gets the devices.
     var hasCleanup = false
@@ -18,9 +18,9 @@ struct DeviceRecord: Codable, Sendable {
         try Files.replace(paths.deviceFile, with: (try? JSONEncoder().encode(self)) ?? Data())
     }
 
-    /// Reads a container's record; `nil` if it has no devices.
+    /// Reads the record of a container's devices; `nil` if the container has none.
     ///
-    /// An unreadable record stands for all devices, since the container may have any.
+    /// An unreadable record is treated as listing all devices, since the container may hold any.
     static func read(_ paths: ContainerPaths, _ inventory: DeviceInventory) -> DeviceRecord? {
         guard Files.exists(paths.deviceFile) || errno != ENOENT else { return nil }
         let data = Data(Files.read(paths.deviceFile) ?? [])
@@ -28,7 +28,7 @@ struct DeviceRecord: Codable, Sendable {
             ?? DeviceRecord(nodes: Set(inventory.offered.flatMap(\.nodes)), hasCleanup: true)
     }
 
-    /// The offered devices that nobody else may get while the container lives.
+    /// The devices in `inventory` that this container holds exclusively.
     func devices(in inventory: DeviceInventory) -> [Device] {
         inventory.offered.filter { !$0.nodes.isDisjoint(with: nodes) }.map(\.device)
     }

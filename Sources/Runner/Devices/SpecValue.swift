@@ -65,7 +65,7 @@ struct SpecValue {
             .map { path.isEmpty ? $0 : "\(path).\($0)" }
     }
 
-    /// A field that must be there.
+    /// Returns the field `name`; throws if it is missing.
     func required(_ name: String) throws(RunnerError) -> SpecValue {
         guard let value = try field(name) else { throw failure("has no '\(name)'") }
         return value
@@ -85,7 +85,7 @@ struct SpecValue {
         return elements
     }
 
-    /// The value's literal text, so that an unquoted `0` is a valid name.
+    /// Returns a scalar as text, even an unquoted number such as `0`; throws unless `isValid`.
     func text(
         _ expected: String = "text", where isValid: (String) -> Bool = { _ in true }
     ) throws(RunnerError) -> String {

@@ -7,7 +7,7 @@ extension Doctor {
     /// What the container prints when all is well.
     private static let success = "a container ran, and its read-only mounts are read-only"
 
-    /// The trial's script; `test -w` detects a read-only mount even for root, without writing.
+    /// The test container's script; `test -w` finds read-only mounts without writing, even as root.
     private static let script = """
         if test -w /usr; then echo "/usr is writable in a container"; exit 1; fi
         if (: > /mnt/probe) 2>/dev/null; then echo "a read-only volume is writable"; exit 1; fi
@@ -18,7 +18,7 @@ extension Doctor {
     private static let networkSuccess =
         "a container got a default route, with link-local addresses blocked"
 
-    /// The network trial's script, which reads the routing table and sends nothing.
+    /// The network test's script, which only reads the routing table and sends no packets.
     private static let networkScript = """
         routes=$(cat /proc/net/route)
         case $routes in *tap0?00000000*) ;; *) echo "a container has no default route"; exit 1;; esac
@@ -26,7 +26,7 @@ extension Doctor {
         echo '\(networkSuccess)'
         """
 
-    /// How long the container may take.
+    /// The timeout for the doctor's test container.
     private static let trialTimeMax: Duration = .seconds(90)
 
     /// Runs a container in a child process, which may have to enter a user namespace first.
@@ -84,10 +84,10 @@ extension Doctor {
         }
     }
 
-    /// Runs the trial container with an empty folder as data directory, and removes it again.
+    /// Runs a test container with the empty `folder` as data directory, and cleans up afterwards.
     ///
     /// - Returns: The container's output.
-    /// - Throws: `RunnerError` that says why it did not run, or what it found.
+    /// - Throws: `RunnerError` that says why the container did not run, or which check failed.
     package static func runContainer(
         in folder: String, runtime: String?, isOutbound: Bool = false,
         gpu: (name: String, among: DeviceInventory)? = nil

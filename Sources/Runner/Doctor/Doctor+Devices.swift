@@ -30,7 +30,7 @@ extension Doctor {
 
     /// Runs a container for each free GPU, and checks that `nvidia-smi -L` lists only that GPU.
     ///
-    /// `arguments` make this program call `runContainer` in a folder, with a device.
+    /// `arguments` returns the command line that makes this executable call `runContainer`.
     package static func tryGPUs(
         _ census: GPUCensus, offering inventory: DeviceInventory, for directory: String,
         runtime: String?, arguments: (_ folder: String, _ device: String) -> [String]

@@ -33,7 +33,7 @@ package enum Doctor {
         package var rootlessUser: RootlessStatus?
         /// The names of programs that were found.
         package var programs: Set<String>
-        /// Whether the seccomp profile is there.
+        /// Whether the seccomp profile is installed.
         package var hasSeccompProfile: Bool
         /// How control groups are mounted.
         package var cgroups: CgroupMode
@@ -47,11 +47,11 @@ package enum Doctor {
 
     /// How control groups are mounted.
     package enum CgroupMode: String, Codable, Sendable {
-        /// The unified hierarchy alone.
+        /// Only the unified cgroup v2 hierarchy is mounted.
         case v2
-        /// Version 1 alone.
+        /// Only cgroup v1 is mounted.
         case v1
-        /// Version 1, with version 2 beside it.
+        /// Both cgroup v1 and cgroup v2 are mounted.
         case hybrid
         /// No cgroups are mounted.
         case none
@@ -168,7 +168,7 @@ package enum Doctor {
         return Finding(subject: "cgroups", level: .ok, message: mode.rawValue)
     }
 
-    /// Checks one cgroup controller; a node refuses tasks if memory or pids limits don't hold.
+    /// Checks one cgroup controller; a node refuses tasks if it can't enforce memory or PID limits.
     private static func controller(_ name: String, _ machine: Machine) -> Finding {
         if machine.controllers.contains(name) {
             return Finding(subject: "\(name) limits", level: .ok, message: "enforced")

@@ -3,7 +3,7 @@ import Model
 
 /// The OCI process description for an exec session: the task's own, with the session's overrides.
 struct ExecProcessSpec {
-    /// The runtime's description of a process.
+    /// The OCI process specification, as JSON for the runtime.
     let json: Data
 
     /// Describes a program to run beside `process`, the task's main process.
@@ -26,7 +26,7 @@ struct ExecProcessSpec {
         let account = annotations?[BundleWriter.accountAnnotation].map { _ in
             UnixAccount(user: user.user, group: user.group, otherGroups: user.otherGroups)
         }
-        // This path shows the container's root with all its mounts.
+        // `/proc/PID/root` shows the container's root with all its mounts.
         let tree = RootTree("/proc/\(process)/root", as: account)
         var added = program.environment + [mark]
         if let wanted = program.user, account != nil {
@@ -63,7 +63,7 @@ struct ExecProcessSpec {
         description["cwd"] = place
         description["capabilities"] = capabilities
         description["terminal"] = program.terminal != nil
-        // The runtime may set the size just after the start, which the program sees as a resize.
+        // The runtime may apply the terminal size late, which the program sees as a resize.
         description["consoleSize"] = program.terminal.map {
             ["height": Int($0.rows), "width": Int($0.columns)]
         }

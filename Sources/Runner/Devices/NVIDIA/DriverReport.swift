@@ -1,4 +1,4 @@
-/// The parsed output of `nvidia-smi -q -x`, the only form with both UUID and minor number.
+/// The parsed output of `nvidia-smi -q -x`, the only query with both GPU UUIDs and minor numbers.
 ///
 /// `Docs/Internals/NVIDIA.md` gives the source of each assumption.
 package struct DriverReport: Equatable, Sendable {
@@ -31,7 +31,7 @@ package struct DriverReport: Equatable, Sendable {
     /// Whether the failure is a version mismatch between the libraries and the kernel module.
     var isMismatch = false
 
-    /// The exit code that goes with "No devices were found".
+    /// The exit code of `nvidia-smi` for "No devices were found".
     private static let notFoundCode: Int32 = 6
 
     init(failure: String) { self.failure = failure }

@@ -2,11 +2,11 @@ import Glibc
 package import Model
 import OperatingSystem
 
-/// Decides which NVIDIA cards a node may offer, from all driver reports since the start.
+/// Decides which NVIDIA GPUs tasks may use, from all GPU driver reports since the daemon started.
 package struct GPUCensus: Sendable {
     /// The usable cards, as input to the device catalog.
     package struct Roll: Equatable, Sendable {
-        /// The index of each card that may be offered, by its minor number.
+        /// The index of each GPU that tasks may use, keyed by its device's minor number.
         var usable: [UInt64: Int] = [:]
         /// The minor numbers of the cards that MIG partitions.
         var sliced: Set<UInt64> = []
@@ -19,11 +19,11 @@ package struct GPUCensus: Sendable {
     private let visible: String?
     /// Every card that the driver ever reported, ordered by the index it first had.
     private var known: [DriverReport.Card] = []
-    /// The latest successful report.
+    /// The GPU driver's latest successful report.
     private var answer: DriverReport?
     /// Why driver queries have failed since the last successful one.
     private var failure: String?
-    /// Whether a version mismatch was seen; only a successful query clears it.
+    /// Whether the GPU driver reported a version mismatch since the last successful query.
     private var isMismatch = false
     /// Whether the driver has been asked, and has neither answered nor failed yet.
     package var isWaiting = false
@@ -145,10 +145,10 @@ package struct GPUCensus: Sendable {
             if failure == nil {
                 (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
             } else {
-                // Assume that the last report's processes use the card until they exit.
+                // The query failed; assume the last reported processes use the GPU until they exit.
                 processes.removeAll { !Files.exists("/proc/\($0.id)") }
             }
-            // A PID missing from our `/proc` may be the task's, so it is not an outside program.
+            // A PID missing from our `/proc` may be the GPU holder's, so it is not an outsider.
             let outsiders = processes.filter { process in
                 tasks[entry.device].map {
                     !$0.contains(process.id) && Files.exists("/proc/\(process.id)")
@@ -172,10 +172,10 @@ package struct GPUCensus: Sendable {
     private func driverFault(offering inventory: DeviceInventory) -> MachineFault? {
         let gpus = inventory.offered.filter { $0.spec.resource == ResourceCounts.gpu }
         let offersCard = gpus.contains { $0.minor != nil }
-        // Another vendor's GPUs do not need this driver.
+        // The NVIDIA driver is not needed if the node offers only other vendors' GPUs.
         let needsDriver = offersCard || gpus.isEmpty
         if isWaiting { return needsDriver ? MachineFault(.gpuDriverAwaited) : nil }
-        // Check `known` too: under WSL, cards have no device node.
+        // Also count GPUs that the driver reported earlier: under WSL, GPUs have no device node.
         if let failure, !known.isEmpty || GPUDriver.hasCard {
             return isMismatch && needsDriver
                 ? MachineFault(.gpuDriverMismatch) : MachineFault(.gpuDriverFailing, failure)
@@ -191,7 +191,7 @@ package struct GPUCensus: Sendable {
         answer?.cards.contains { $0.uuid == uuid && !$0.needsReset } == false
     }
 
-    /// Names a process and its owner, which a rootless node reads from the process's cgroup.
+    /// Formats a process's owner, name and PID; a rootless node infers the owner from the cgroup.
     private static func describe(_ process: DriverReport.Process) -> String {
         var owner = Files.owner(ofEntry: "/proc/\(process.id)")
         if let rootless = RootlessUser.current {

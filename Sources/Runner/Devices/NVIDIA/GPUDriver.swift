@@ -24,7 +24,7 @@ package final class GPUDriver: Sendable {
     static let controlNodes = [
         "/dev/nvidiactl", "/dev/nvidia-modeset", "/dev/nvidia-uvm", "/dev/nvidia-uvm-tools",
     ]
-    /// The output limit; large, since each card lists all its supported clocks.
+    /// The size limit for `nvidia-smi` output; large, as each GPU lists all its supported clocks.
     private static let outputSizeBytesMax = 16 << 20
 
     /// Prepares to query `nvidia-smi`; `nil` if it is not installed.
@@ -44,7 +44,7 @@ package final class GPUDriver: Sendable {
         path.hasPrefix("/dev/nvidia") ? UInt64(path.dropFirst("/dev/nvidia".count)) : nil
     }
 
-    /// Whether the machine has a card, even if no driver is loaded for it.
+    /// Whether the machine has an NVIDIA GPU, even if no driver is loaded for it.
     static var hasCard: Bool {
         !minors.isEmpty
             || Files.names(in: "/sys/bus/pci/devices").map { "/sys/bus/pci/devices/\($0)" }.contains
@@ -103,7 +103,7 @@ package final class GPUDriver: Sendable {
         guard all.cards.isEmpty, !all.lost.isEmpty, let (listing, code) = output(["-L"]) else {
             return all
         }
-        // Once a card is lost, older drivers describe the others only when asked by UUID.
+        // Once one GPU is lost, older drivers report the remaining GPUs only when queried by UUID.
         var rest = DriverReport(listing, code: code)
         rest.failure = nil
         rest.cards = DriverReport.uuids(inListing: listing).flatMap {
