@@ -1,4 +1,4 @@
-/// The paths of the HTTP API; both sides use these and no others.
+/// The paths of the HTTP API, shared by the daemon and the client, which use no others.
 package enum APIPaths {
     /// Where a daemon with `--user-group` listens by default, and where clients look for it.
     package static let userSocket = "/run/magpie.sock"
@@ -56,8 +56,8 @@ package enum APIPaths {
     package static let readBlobs = "/v1/blobs/read"
     /// `POST`: which of these blobs the node lacks.
     package static let missingBlobs = "/v1/blobs/missing"
-    /// File trees: `POST` stores one whose blobs were uploaded, and `POST /DIGEST/copies` copies it to
-    /// other nodes.
+    /// File trees: `POST` stores a tree whose blobs were uploaded, and `POST /DIGEST/copies`
+    /// replicates a tree to other nodes.
     package static let trees = "/v1/trees"
     /// `POST`: the node hands back its tasks and leaves the cluster.
     package static let leave = "/v1/leave"

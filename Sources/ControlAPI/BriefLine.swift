@@ -9,7 +9,8 @@ package enum BriefLine {
     private static let carriageReturn = UInt8(ascii: "\r")
     private static let ellipsis = Array("…".utf8)
 
-    /// Drops the text that a carriage return overwrites, then the middle if still too long.
+    /// Shortens a line: drops text that a carriage return overwrites, and then, if the line is
+    /// still too long, its middle.
     ///
     /// `line` has no newline.
     package static func of(_ line: ArraySlice<UInt8>) -> [UInt8] {

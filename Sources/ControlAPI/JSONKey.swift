@@ -1,4 +1,4 @@
-/// A key of a JSON object, or of another keyed container, that is not known at compile time.
+/// A coding key, as of a JSON object, whose name is known only at run time.
 package struct JSONKey: CodingKey {
     /// The key's name.
     package let stringValue: String

@@ -21,7 +21,7 @@ package struct TaskWindow: Hashable, Sendable {
     package static let limits = 1...1_000_000
     /// The response header that counts the matching tasks outside the window.
     package static let omittedHeader = "magpie-omitted"
-    /// The response header with the value of `before` that lists the next older tasks.
+    /// The response header whose value, passed as `before`, requests the next page of older tasks.
     package static let nextHeader = "magpie-next"
 
     /// Makes a window; by default it holds every task.

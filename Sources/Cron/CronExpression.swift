@@ -28,7 +28,8 @@ package struct CronExpression: Hashable, Sendable {
         "@annually": "0 0 1 1 *",
     ]
 
-    /// Reads five fields or a nickname; refuses an expression that never matches.
+    /// Parses five cron fields or a nickname such as `@daily`; throws if the expression never
+    /// matches.
     package init(_ text: String) throws(CronError) {
         let fields = try CronExpression.fields(of: text)
         minutes = try CronField.minute.parse(fields[0])
@@ -144,7 +145,8 @@ package struct CronExpression: Hashable, Sendable {
         return (needsBothDays ? byWeekday & byDate : byWeekday | byDate).below(month.dayCount)
     }
 
-    /// Locates the minute after `time`: its month, and how many matches precede it in that month.
+    /// The month of the minute after `time`, and the number of matches in that month before that
+    /// minute.
     private func position(after time: LocalMinute) -> (month: CalendarMonth, passed: Int) {
         let following = Int(time.value.clamped(to: -1...LocalMinute.values.upperBound)) + 1
         let (day, rest) = following.quotientAndRemainder(dividingBy: LocalMinute.perDay)

@@ -23,7 +23,7 @@ package struct Timetable: Sendable {
         }
     }
 
-    /// The first instant after a time at which a run is due.
+    /// The first instant after `time` when a run is due.
     package func next(after time: WallTime) -> WallTime? {
         next(after: zone.latestDue(at: time), repeatedAfter: time).map { zone.instant(of: $0) }
     }
@@ -36,7 +36,8 @@ package struct Timetable: Sendable {
         }
     }
 
-    /// The matches that run twice because clocks go back just before `match`, if any.
+    /// The matching local times that are due a second time, because clocks go back just before
+    /// `match`; `nil` if there are none.
     package func repeats(before match: LocalMinute) -> ClosedRange<LocalMinute>? {
         guard repeatsAfter != nil,
             let last = expression.latest(atOrBefore: LocalMinute(match.value - 1)),
@@ -45,9 +46,9 @@ package struct Timetable: Sendable {
         return first.minute...last
     }
 
-    /// The last run from `first` on that is due by `time`; `first` if there is none.
+    /// The latest run that is due between `first` and `time`; `first` if there is none.
     ///
-    /// The search stops where an hour that clocks repeat begins or ends.
+    /// When clocks go back, the search does not cross the start or end of the repeated hour.
     package func lastInRow(from first: DueTime, at time: WallTime) -> DueTime {
         var last = zone.latestDue(at: time)
         if first.isRepeat {
@@ -64,9 +65,10 @@ package struct Timetable: Sendable {
         return DueTime(max(match, first.minute), isRepeat: first.isRepeat)
     }
 
-    /// The next due time after the first occurrence of the local time `minute`.
+    /// The next due time after the local time `minute`.
     ///
-    /// In an hour that clocks repeat, repeated runs that are due at or before `time` are skipped.
+    /// If clocks go back and repeat an hour, `minute` is in the first pass, and runs in the second
+    /// pass count only if they are due after `time`.
     private func next(after minute: LocalMinute, repeatedAfter time: WallTime?) -> DueTime? {
         let match = expression.next(after: minute)
         if let repeatsAfter, let fold = zone.fold(containing: minute),

@@ -29,7 +29,8 @@ struct YearlyRule {
         }
     }
 
-    /// Parses `,DATE[/TIME]` into a function from a year to its clock change, in local seconds.
+    /// Parses `,DATE[/TIME]`; the returned function gives the local time of a year's clock change,
+    /// in seconds.
     private mutating func change() throws(CronError) -> (Int) -> Int {
         let day = try date()
         let time = skip("/") ? try seconds() : 7_200

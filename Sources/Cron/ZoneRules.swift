@@ -28,7 +28,8 @@ package struct ZoneRules: Hashable, Sendable {
         fileprivate let index: Int
     }
 
-    /// The offset changes in order; the first is at the minimum time.
+    /// The changes of the UTC offset, in order; the first sets the initial offset at the earliest
+    /// possible time.
     private let transitions: [Transition]
     /// The repeated local time ranges, in order and disjoint.
     let folds: [Fold]
@@ -48,10 +49,11 @@ package struct ZoneRules: Hashable, Sendable {
         folds = ZoneRules.folds(of: self.transitions)
     }
 
-    /// When a local time is due: the first time that clocks show it, or jump over it.
+    /// The instant at which a local time is due: when clocks first show it, or when they skip it.
     package func instant(of minute: LocalMinute) -> WallTime { instant(of: minute, since: 0) }
 
-    /// When a run is due; `isRepeat` is ignored if this zone does not repeat that time.
+    /// The instant of a run's local due time; `due.isRepeat` matters only for a time that occurs
+    /// twice, as clocks go back.
     package func instant(of due: DueTime) -> WallTime {
         instant(of: due.minute, since: due.isRepeat ? fold(containing: due.minute)?.index ?? 0 : 0)
     }
@@ -64,10 +66,10 @@ package struct ZoneRules: Hashable, Sendable {
         folds.first { $0.minutes.contains(minute) }
     }
 
-    /// In `fold`, a range of local times that occurs twice, the last minute already repeated by
-    /// `time`.
+    /// The latest minute of `fold` whose second occurrence is at or before `time`.
     ///
-    /// If none has been repeated yet, returns the minute before the range.
+    /// A fold is a range of local times that occurs twice, as clocks go back. If no minute has
+    /// occurred twice yet, returns the minute before the range.
     func latestRepeat(in fold: Fold, at time: WallTime) -> LocalMinute {
         let before = LocalMinute(fold.minutes.lowerBound.value - 1)
         guard transitions[fold.index].at <= time else { return before }

@@ -28,7 +28,8 @@ package protocol ExecutionSettings: Sendable {
     var hasUsersToGive: Bool { get }
 }
 
-/// Runs what this node has claimed; routes between containers, checkpoints, logs and queries.
+/// Runs this node's claims, and routes events between its container, checkpoint, log and query
+/// components.
 package struct Executor: Sendable {
     /// Runs a container for each claim.
     package var supervisor: ContainerSupervisor

@@ -79,7 +79,8 @@ struct TreeReference: Equatable, Sendable {
         }
     }
 
-    /// Marks each reference as unfetched or not; logs count as unfetched while any result is.
+    /// Sets each reference's `demand` by whether a client has yet to fetch its tree; a task's logs
+    /// count as unfetched until all its results are fetched.
     private static func rate(_ found: [Found], by results: [KeptResult]) -> [Found] {
         guard !results.isEmpty else { return found }
         let isAwaited = results.contains(where: \.fate.isAwaited)

@@ -2,9 +2,9 @@ import Model
 
 /// Replicates every referenced local file tree to a second reachable node.
 ///
-/// A tree's partner is one other node known to store it. A tree is checked when it has no reachable
-/// partner, and at every audit. It is copied only if no peer has it, so new members cause no
-/// traffic. Checks run in batches, and a few copies at a time.
+/// A tree's *partner* is one other node known to store it. Peers are searched for a tree when it
+/// has no reachable partner, and at every periodic audit. It is copied only if no peer has it, so
+/// new members cause no traffic. Searches are batched, and only a few copies run at a time.
 package struct TreeRepair: Sendable {
     /// A leaving node's progress in copying its trees to other nodes.
     private enum Handover: Equatable, Sendable {
@@ -49,7 +49,7 @@ package struct TreeRepair: Sendable {
     private var lacking = Backlog()
     private var isChecking = false
     private var copyCount = 0
-    /// Whether the peers have changed since all trees' known replicas were last scanned.
+    /// Whether the set of peers has changed since the last scan of each tree's known replica.
     private var needsScan = false
     private var nextAudit: Instant?
     private var handover = Handover.none

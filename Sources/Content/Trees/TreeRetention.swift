@@ -17,7 +17,7 @@ package struct TreeRetention: Sendable {
         var isUnfetched = false
     }
 
-    /// A stored result that its owner may still fetch, and no unfinished task needs.
+    /// A stored result that its owner has yet to fetch, and that no unfinished task needs.
     struct Unfetched {
         let stored: StoredTree
         let use: TreeIndex.Use
@@ -64,7 +64,8 @@ package struct TreeRetention: Sendable {
         damaged.contains(tree) ? nil : trees[tree]?.stored
     }
 
-    /// The evictable unfetched trees, largest first, and the space in temporary use.
+    /// The result trees that no client has fetched but that may be evicted, largest first, and how
+    /// much space other trees occupy only temporarily.
     func unfetched(_ index: TreeIndex, isInUse: (BlobDigest) -> Bool, at now: Instant) -> (
         trees: [Unfetched], passing: StoreRoom.Passing
     ) {
@@ -91,15 +92,16 @@ package struct TreeRetention: Sendable {
         return (found, passing)
     }
 
-    /// Whether the store must free space, or schedules' results exceed their share.
+    /// Whether the store must free space, or unfetched results exceed the space that schedules may
+    /// use.
     var isUnderPressure: Bool {
         room.excessBytes > 0 || room.unfetchedBytes > room.schedulesBytesMax
     }
 
-    /// The delay before the next eviction sweep.
+    /// The delay before the next sweep that evicts trees.
     ///
-    /// It gives the last eviction time to free space, to avoid evicting too much. It is short when
-    /// uploads and outputs are about to be refused, but grows with the number of trees.
+    /// It lets the previous sweep's deletions free their space, to avoid evicting too much. It is
+    /// short when uploads and outputs are about to be refused, but grows with the number of trees.
     var pause: Duration {
         guard room.diskExcessBytes > 0 || room.isOverBudget else { return timing.repairDelay }
         return min(.milliseconds(500) + .microseconds(50) * trees.count, timing.repairDelay)
@@ -197,9 +199,10 @@ package struct TreeRetention: Sendable {
     /// Records that a peer's task table matched this node's.
     mutating func tableAgreed() { hasTableAgreed = true }
 
-    /// Chooses the trees to drop; `isInUse` protects those that are being copied.
+    /// Chooses the trees to drop; `isInUse` protects trees that are being copied.
     ///
-    /// - Returns: `nil` unless a sweep is due. `isSettled` says that the table and the usage are current.
+    /// - Returns: `nil` unless a sweep is due. `isSettled` is true if the task table and the
+    ///   measured disk usage are both up to date.
     mutating func sweep(
         _ index: TreeIndex, hasPeers: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
     ) -> (chosen: [BlobDigest], isSettled: Bool, actions: [Action])? {
@@ -252,7 +255,8 @@ package struct TreeRetention: Sendable {
         }.sorted()
     }
 
-    /// Picks trees to evict; fetched outputs need no grace period and no up-to-date task table.
+    /// Picks trees to evict; outputs that a client has fetched qualify even within their grace
+    /// period, or if the task table is stale.
     private func evictions(
         _ index: TreeIndex, isTableCurrent: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
     ) -> [BlobDigest] {

@@ -15,7 +15,8 @@ package struct TreeSearches: Sendable {
         case census(RequestID)
         /// A client's request to list all nodes that store the trees.
         case listing(RequestID)
-        /// A repair check, which ignores leaving peers and asks only part of a large cluster.
+        /// A search by `TreeRepair`; it ignores peers that are leaving, and asks only part of a
+        /// large cluster.
         case repair
 
         var isCensus: Bool { if case .census = self { true } else { false } }
@@ -34,7 +35,8 @@ package struct TreeSearches: Sendable {
         var findings: Findings
         /// The trees for which the search must find two nodes with a copy, rather than one.
         let twice: Set<BlobDigest>
-        /// The peers to skip: excluded, or already asked for every missing tree.
+        /// The peers to skip: those that are excluded, or were already queried about every missing
+        /// tree.
         var covered: Set<NodeID>
         /// The trees that each peer was asked about in the current wave, until it answers.
         var unanswered: [NodeID: [BlobDigest]] = [:]

@@ -7,7 +7,7 @@ package import Table
 /// This type connects the components that hold the rules. A node without trees sets no timer and
 /// sends nothing. Only peers with `FeatureLevel.files` are asked.
 package struct TreeService: Sendable {
-    /// A request to the service, from other components or its own parts.
+    /// A request to `TreeService`, from another component or from one of its own helpers.
     package enum Command {
         /// Get a tree onto this node; ends with `Action.treeArrived` or `.treeUnavailable`.
         case need(BlobDigest)

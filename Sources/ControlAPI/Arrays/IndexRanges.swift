@@ -16,7 +16,8 @@ package struct IndexRanges: Hashable, Sendable {
     /// How many chunks may run at once: the number after `%`, as in `0-99%4`.
     package var parallelMax: Int?
 
-    /// The most iterations for merging the index ranges; each takes one, unless ranges interleave.
+    /// The most iterations for merging the index ranges; each range needs one iteration, unless
+    /// ranges interleave.
     private static let mergeStepsMax = 1 << 22
     private static let forms = "use INDEX, FIRST-LAST or FIRST-LAST:STEP, separated by commas"
 
@@ -85,7 +86,7 @@ package struct IndexRanges: Hashable, Sendable {
             }
     }
 
-    /// The value of decimal digits, or the largest value if it does not fit.
+    /// Parses decimal digits, clamping the result to `UInt64.max`.
     private static func number(_ digits: ArraySlice<UInt8>) -> UInt64? {
         guard !digits.isEmpty, digits.allSatisfy({ (0x30...0x39).contains($0) }) else { return nil }
         return UInt64(String(decoding: digits, as: UTF8.self)) ?? .max
@@ -93,7 +94,8 @@ package struct IndexRanges: Hashable, Sendable {
 
     // MARK: Merging
 
-    /// Merges the ranges in ascending order; a range that overlaps no other takes one step.
+    /// Merges the ranges in ascending order; a range that overlaps no other needs only one
+    /// iteration.
     private static func union(of strides: [Stride]) throws(InvalidInput) -> MemberIndices {
         var indices = MemberIndices()
         var open = strides.sorted { $0.first > $1.first }

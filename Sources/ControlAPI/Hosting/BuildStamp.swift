@@ -7,7 +7,7 @@ package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible 
     /// How many hash characters a build's name shows.
     private static let hashSizeShown = 12
 
-    /// A build with only a version, which sorts before that version's other builds.
+    /// Creates a stamp without time or hash, which sorts before all other builds of `version`.
     package init(version: String) { (self.version, time, hash) = (version, 0, "") }
 
     /// Parses a `BUILD` line, or a bare version.

@@ -19,7 +19,8 @@ package enum HostRequest: Codable, Sendable {
     case revokeInvitation
     /// Starts the node with the host agent's own build; on failure, restores the previous options.
     case start(HostEntry)
-    /// Stops and disables the node and its tasks; with `leaves`, hands its work over first.
+    /// Stops the node and its tasks, and disables its service; with `leaves`, the node first hands
+    /// its work over to peers.
     ///
     /// Without `losesTasks`, the request fails if a task cannot be rerun.
     case stop(leaves: Bool, losesTasks: Bool)
@@ -70,7 +71,8 @@ package struct HostReport: Codable, Sendable {
     package var dataDirectory = ""
     /// The machine's hostname.
     package var hostName = ""
-    /// The other nodes whose data is visible here, as in a shared home, by host or directory.
+    /// The host names or data directories of other nodes whose data this host can see, for example
+    /// in a shared home folder.
     package var otherNodes: [String] = []
     /// The newest build that has opened the data.
     package var build: BuildStamp?
@@ -94,7 +96,7 @@ package struct HostReport: Codable, Sendable {
     package var service: String?
     /// The limits the node enforces, such as `memory`.
     package var enforced: [String] = []
-    /// The requirements for a node that the host does not meet, each with its remedy.
+    /// The host's unmet requirements for running a node, each with its remedy.
     package var remedies: [String] = []
 
     /// What to do on the host if other nodes cannot connect to its node.

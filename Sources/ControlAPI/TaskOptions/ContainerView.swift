@@ -32,7 +32,7 @@ package struct ContainerView: Hashable, Sendable {
     package var disk: UInt64?
     /// Whether the task may run where a limit cannot be enforced.
     package var bestEffort: Bool?
-    /// Whether the container gets the `client` program, and may use the API as its submitter.
+    /// Whether the container gets the `client` program, and API access as the task's submitter.
     package var withClient: Bool?
 
     static let options: [TaskOption] = [

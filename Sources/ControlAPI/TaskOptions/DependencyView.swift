@@ -6,7 +6,7 @@ package struct DependencyView: Codable, Hashable, Sendable {
     package var task: String
     /// The condition on the parent: `success` (the default), `any`, `failure`, `start` or `member`.
     package var condition: String?
-    /// The path in the parent's outputs that becomes an input; empty for all of them.
+    /// The path in the parent's outputs that becomes an input; an empty path selects all outputs.
     package var upload: String?
 
     /// Makes a view.
@@ -42,7 +42,7 @@ package struct DependencyStatusView: Codable, Hashable, Sendable {
     package var task: String
     /// The condition on the parent: `success`, `any`, `failure`, `start` or `member`.
     package var condition: String
-    /// The path in the parent's outputs that becomes an input; empty for all of them.
+    /// The path in the parent's outputs that becomes an input; an empty path selects all outputs.
     package var upload: String?
     /// The parent's state; absent when this node does not know the parent.
     package var state: RunState?

@@ -16,7 +16,8 @@ package struct FilesView: Codable, Hashable, Sendable {
         self.program = program
     }
 
-    /// Converts a task's files for display, without the digest that would give access to inputs.
+    /// Converts a task's files for display, omitting the inputs' digest, which would give access to
+    /// them.
     init(_ files: TaskFiles) {
         inputs = files.inputs.map { TreeView($0) }
         inputs?.digest = nil
@@ -84,8 +85,8 @@ extension TreeView: KnownFields {
 }
 
 extension OptionType<FilesView, TaskFiles> {
-    /// The `files` option's type: a JSON object that `client run` builds after the upload from
-    /// several flags.
+    /// The `files` option's type: a JSON object that `client run` builds from several flags, once
+    /// the files are uploaded.
     static let files = Self(
         schema: [
             #""type": "object""#,

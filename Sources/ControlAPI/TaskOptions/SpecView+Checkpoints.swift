@@ -120,7 +120,8 @@ extension String {
 extension OptionType<String, String> {
     /// The longest path component, as in Linux.
     private static let nameSizeBytesMax = 255
-    /// The most path components, low enough that the folder's contents still fit in a tree.
+    /// The maximum depth of a checkpoint folder's path, which leaves room for its contents within a
+    /// tree's depth limit.
     private static let depthMax = 64
 
     /// A relative path, or one under `/work`; the spec stores it normalised.

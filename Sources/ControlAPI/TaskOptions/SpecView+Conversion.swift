@@ -3,8 +3,8 @@ package import Model
 extension SpecView {
     /// Converts a spec for display, with its defaults filled in.
     ///
-    /// `spec()` reverses this, but loses the image's resolved digest. It fails for a task with
-    /// inputs, software or entries, whose digests are hidden.
+    /// `spec()` converts back, but loses the image's resolved digest. Converting back fails for a
+    /// task with inputs, software or array entries, since the view hides their digests.
     package init(_ spec: TaskSpec) {
         self.init(command: spec.command)
         for option in TaskOption.all { option.show(spec, &self) }

@@ -54,8 +54,8 @@ package struct SpecView: Hashable, Sendable {
     package var localPaths: [String]?
     /// The submitter's home folder.
     package var localHome: String?
-    /// Whether `/work` is also mounted at its path on the submitter's machine, and the task's home
-    /// is the submitter's home path.
+    /// Whether the task sees the submitter's paths: `/work` is also mounted at its original path,
+    /// and the home directory has the submitter's home path.
     package var atHome: Bool?
     /// The paths, relative to `localHome`, that count among the task's inputs and outputs.
     package var homePaths: [String]?
@@ -107,7 +107,7 @@ package struct SpecView: Hashable, Sendable {
     package var resources: [String]?
     /// Tasks with a higher priority start first.
     package var priority: Int32?
-    /// Whether the task may be stopped for one ahead of it in the queue.
+    /// Whether the task may be stopped to make room for a task that precedes it in queue order.
     package var preemptible: Bool?
     /// The earliest start, as RFC 3339.
     package var notBefore: String?

@@ -28,7 +28,8 @@ package struct TaskOption: Sendable {
             (self.name, self.short, self.valueName) = (name, short, valueName)
         }
 
-        /// The flag as printed: `-i` for a switch with a short name, else `--name`.
+        /// The flag as printed: its short form (`-i`) if it has one and takes no value, else
+        /// `--name`.
         var word: String {
             if valueName == nil, let short { "-\(short)" } else { "--\(name)" }
         }
@@ -40,7 +41,7 @@ package struct TaskOption: Sendable {
     package let flag: Flag?
     /// The text for `client run --help`.
     package let help: String
-    /// Sets the option from the values of its flag; a switch has none.
+    /// Sets the option from its flag's values, which are empty for a Boolean flag.
     package fileprivate(set) var parse:
         @Sendable ([String], inout SpecView) throws(InvalidInput) -> Void
     /// The command-line arguments that reproduce the option's value in a view.

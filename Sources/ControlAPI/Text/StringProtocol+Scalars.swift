@@ -1,6 +1,6 @@
 /// Splits text at Unicode scalars.
 ///
-/// `String` splits at grapheme clusters, so it misses a separator that a combining mark follows.
+/// `String` splits at grapheme clusters, so it misses a separator followed by a combining mark.
 extension StringProtocol {
     /// The parts between separators, the empty ones too.
     package func fields(separatedBy separator: Unicode.Scalar) -> [String] {

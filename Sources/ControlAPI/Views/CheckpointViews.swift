@@ -18,7 +18,7 @@ package struct CheckpointView: Codable, Hashable, Sendable {
     /// The fencing token of the attempt that saved the checkpoint; in a retry, that attempt may
     /// belong to the original task.
     package var token: String?
-    /// Why attempts do not resume from this checkpoint, if so: `interrupted` or `unfetched`.
+    /// Why attempts skip this checkpoint, `interrupted` or `unfetched`; absent if they don't.
     package var cause: String?
     /// Why attempts do not resume from this checkpoint, in human-readable form.
     package var message: String?

@@ -1,4 +1,5 @@
-/// The body of `POST /v1/nodes/{id}/drain`; omitted fields keep an ongoing drain's values.
+/// The body of `POST /v1/nodes/{id}/drain`; if the node is already draining, omitted fields keep
+/// their values.
 package struct DrainRequest: KnownFields, Hashable {
     /// Seconds until running tasks are moved off the node; if absent, they run to completion.
     package var deadlineSeconds: Double?

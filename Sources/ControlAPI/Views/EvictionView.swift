@@ -11,7 +11,7 @@ package struct EvictRequest: Codable, Hashable, Sendable {
 
 /// The reply to an eviction.
 package struct EvictionView: Codable, Hashable, Sendable {
-    /// The evicted nodes' names, or else IDs; the requested node is first.
+    /// Each evicted node's name, or its ID if the name is unknown; the requested node is first.
     package var evicted: [String]
 
     /// Makes an answer.

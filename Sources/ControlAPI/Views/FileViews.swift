@@ -32,10 +32,12 @@ package struct OutputsView: Codable, Hashable, Sendable {
     package var error: String?
     /// Whether no reachable node has the files; only in single-task replies.
     package var lost: Bool?
-    /// Warnings about output files that a chunk's array members overwrote, or clashing input names.
+    /// Warnings that a chunk's array members overwrote output files, or that input names clash.
     package var notices: [String]?
-    /// The output marks: a tree of empty files, under `deleted` for each deleted input and under
-    /// `unchanged` for each unmodified entry of `files`.
+    /// The output marks, as a tree of empty files.
+    ///
+    /// Its folder `deleted` lists the deleted inputs, and `unchanged` the unmodified entries of
+    /// `files`.
     package var marks: TreeView?
     /// Why the results differ from a local run's; one remark per cause.
     package var remarks: [RemarkView]?
@@ -55,7 +57,7 @@ package struct OutputsView: Codable, Hashable, Sendable {
     }
 }
 
-/// The new and changed files of an attempt, which are only on its node.
+/// An attempt's new and changed files that exist only in the kept folder on its node.
 package struct KeptFilesView: Codable, Hashable, Sendable {
     /// The name that identifies these files in `FetchedRequest.trees`.
     package var name: String

@@ -16,7 +16,7 @@ package struct HealthView: Codable, Hashable, Sendable {
     package var alive = 0
     /// How many live nodes accept tasks.
     package var accepting = 0
-    /// How many task-accepting nodes are too old to report faults; absent from older nodes.
+    /// How many nodes accept tasks but are too old to report faults; older nodes omit this field.
     package var unconfirmed: Int?
     /// How many nodes vote in the lock.
     package var voters = 0

@@ -62,7 +62,8 @@ package struct ResultsView: Codable, Hashable, Sendable {
         }
     }
 
-    /// Whether the owner may still expect a result: one is unfetched, or was removed unfetched.
+    /// Whether the owner may still expect a result, because it was never fetched, even if it has
+    /// since been removed.
     package var isAwaited: Bool { state == .unfetched || state == .removed }
 
     /// Makes a view.

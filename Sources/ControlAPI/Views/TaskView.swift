@@ -47,7 +47,8 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var waiting: WaitView?
     /// Present while the task is paused; `state` stays `running`.
     package var pause: PauseView?
-    /// How long the cluster waits at most for a paused attempt; absent unless the task pauses.
+    /// The longest time that the cluster waits for a paused attempt; present only with
+    /// `--on-partition pause`.
     package var patienceSeconds: Double?
     /// The restart policy: `never`, `on-node-loss`, `on-failure[:N]` or `always`.
     package var restart: String
@@ -210,7 +211,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
     package var abandoned: Bool?
     /// The attempt's output files, one entry per rank; only in single-task replies.
     ///
-    /// Absent until it has run and ended, and for a task without files.
+    /// Absent until the attempt has run and ended, and always absent for a task without files.
     package var outputs: [OutputsView]?
 
     /// The displayed state, which shows `requeued` and `preempted` instead of `lost`.

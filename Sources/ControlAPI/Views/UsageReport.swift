@@ -2,7 +2,7 @@
 package struct UsageReport: Codable, Hashable, Sendable {
     /// The start of the period, if one was asked for.
     package var since: String?
-    /// The end of the period, or else the time of the report.
+    /// The end of the reported period; by default, the time when the report was made.
     package var until: String
     /// When the oldest kept task was submitted; absent if there is none.
     package var oldestTask: String?
@@ -29,13 +29,14 @@ package struct SubmitterUsage: Codable, Hashable, Sendable {
     package var submitter: String?
     /// How many tasks and members of arrays are in each state.
     package var tasks: [String: Int] = [:]
-    /// Reserved cores × hours run; a task with no CPU limit counts its CPU time if that is greater.
+    /// Reserved cores times hours of run time; for a task with no CPU limit, at least its CPU time.
     package var coreHours = 0.0
     /// Reserved cores × hours run.
     package var reservedCoreHours = 0.0
     /// The measured CPU time of attempts that have ended.
     package var cpuHours = 0.0
-    /// Reserved GiB × hours run; a task with no memory limit counts its peak use if greater.
+    /// Reserved GiB times hours of run time; a task with no memory limit counts at least its peak
+    /// use.
     package var memoryGiBHours = 0.0
     /// Reserved memory in GiB × hours run.
     package var reservedMemoryGiBHours = 0.0
@@ -43,7 +44,7 @@ package struct SubmitterUsage: Codable, Hashable, Sendable {
     package var gpuHours = 0.0
     /// Reserved units × hours run, for each named resource except GPUs.
     package var resourceHours: [String: Double] = [:]
-    /// How many attempts have no recorded end time, so are charged up to their latest possible end.
+    /// How many attempts have no recorded end time; each is charged up to its latest possible end.
     package var estimatedAttempts = 0
     /// How many attempts are no longer kept, and so are not counted.
     package var missingAttempts = 0

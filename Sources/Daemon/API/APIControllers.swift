@@ -1,6 +1,6 @@
 import Runner
 
-/// One controller per API resource; all sockets share them and their limits.
+/// One controller per API resource; all sockets share these controllers, and so their limits.
 struct APIControllers: Sendable {
     let finder: TaskFinder
     let rules: SubmissionRules

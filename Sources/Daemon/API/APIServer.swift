@@ -32,7 +32,7 @@ struct APIServer: Sendable {
         auditLog = AuditLog(driver.logger)
     }
 
-    /// Serves one socket until the task is canceled, then shuts down gracefully.
+    /// Serves one socket until the Swift task is canceled, then shuts down gracefully.
     ///
     /// `ready` gets the TCP port, if any, once the socket listens.
     ///
@@ -99,7 +99,8 @@ struct APIServer: Sendable {
         return router
     }
 
-    /// HTTP/1.1, inside TLS if the listener has it, and with a connection limit for each client.
+    /// Builds an HTTP/1.1 server with a connection limit per client, and TLS if the listener uses
+    /// it.
     private static func builder(for listener: APIListener) -> HTTPServerBuilder {
         HTTPServerBuilder { responder in
             let http = HTTP1Channel(

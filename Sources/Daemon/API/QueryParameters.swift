@@ -8,7 +8,7 @@ extension Request {
     var formParameters: Parameters { URI(uri.string.replacing("+", with: "%20")).queryParameters }
 }
 
-/// Reads query parameters; an absent one gives `nil`, and an invalid one throws with its name.
+/// Reads query parameters: an absent one gives `nil`, and an invalid one an error that names it.
 extension Parameters {
     func number(_ name: String, in range: ClosedRange<Int>) throws(InvalidInput) -> Int? {
         guard let text: String = get(name) else { return nil }

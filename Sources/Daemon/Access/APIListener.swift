@@ -16,10 +16,10 @@ enum APIListener: Sendable {
     case openLoopback
     /// TLS: a request has the role of its token.
     case tls(APICertificate)
-    /// A container's socket: acts as the task's submitter, with the role `user`.
+    /// A container's socket, whose callers act as the task's submitter, with the role `user`.
     case task(TaskSocket)
 
-    /// Finds out who sent a request, but not whether it is allowed.
+    /// Identifies a request's caller, without authorizing the request.
     func caller(
         of request: Request, _ context: RoutingContext, _ tokens: APITokenService
     ) async throws -> Caller {
@@ -35,7 +35,8 @@ enum APIListener: Sendable {
             return try await socket.caller()
         case .socket:
             let peer = try await context.peer()
-            // Undo the rootless UID mapping: 0 is the daemon's user, any other the host's root.
+            // Undo the rootless UID mapping: UID 0 is the daemon's user, and any other UID must be
+            // the host's root.
             let user = RootlessUser.current.map { peer.user == 0 ? $0.hostUser : 0 } ?? peer.user
             return Caller(name: try await UserDatabase.name(ofUser: user), role: .admin)
         }

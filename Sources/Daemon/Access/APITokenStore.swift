@@ -49,7 +49,7 @@ struct APITokenStore: Codable, Hashable, Sendable {
         case ambiguous
     }
 
-    /// Whether a token may have this name; it allows the usual names of Unix users.
+    /// Whether `text` is a valid token name; usual Unix user names are valid.
     static func isName(_ text: String) -> Bool {
         func isPlain(_ character: Character) -> Bool {
             character.isASCII && (character.isLetter || character.isNumber || character == "_")

@@ -14,9 +14,11 @@ struct Owned: Sendable {
 struct AccessRule: Sendable {
     typealias OwnerLookup = @Sendable (APIControllers, APIContext) async throws -> Owned
 
-    /// The roles that may use the route on anything; `nil` when it needs no token.
+    /// The roles that may use the route on any owner's resources; `nil` if the route needs no
+    /// token.
     let roles: [APIRole]?
-    /// Finds the owner of `{id}`; the role `user` may use the route on what it owns.
+    /// Finds who owns the resource in the route's `{id}`; callers with the role `user` may use the
+    /// route on their own resources.
     var ownerLookup: OwnerLookup?
     /// The extra restriction on requests from a task's socket.
     var forTasks = TaskRule.open
@@ -25,8 +27,8 @@ struct AccessRule: Sendable {
 
     enum TaskRule {
         case open
-        /// A head job may use the route only on tasks that have no more access to host files than
-        /// it has.
+        /// A head job may use the route only on tasks whose access to host files does not exceed
+        /// its own.
         case entering
         case closed
     }

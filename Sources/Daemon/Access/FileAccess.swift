@@ -21,7 +21,8 @@ struct FileAccess: Sendable {
         !caller.isRestricted || userFiles.has(.blob, blob, for: caller.name)
     }
 
-    /// Throws unless the tree is the user's upload or snapshot, part of its tasks, or a data set.
+    /// Throws unless the user uploaded or snapshotted the tree, it belongs to one of the user's
+    /// tasks, or it is a data set.
     ///
     /// The refusal does not say whether the tree exists.
     func authorize(tree: BlobDigest, for caller: Caller) async throws {
@@ -34,7 +35,8 @@ struct FileAccess: Sendable {
                 + "to this node, and the role user is limited to those; upload the files again")
     }
 
-    /// Requires that a user owns the tree, and that the blob is in it or is the user's own.
+    /// Requires that a user owns the tree, and that the blob either belongs to that tree or to the
+    /// user.
     func authorize(blob digest: BlobDigest, of tree: BlobDigest, for caller: Caller) async throws {
         try await authorize(tree: tree, for: caller)
         guard digest != tree, !mayUse(blob: digest, caller) else { return }

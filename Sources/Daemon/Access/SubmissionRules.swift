@@ -15,10 +15,11 @@ struct SubmissionRules: Sendable {
         (self.driver, self.finder, self.files) = (driver, finder, files)
     }
 
-    /// Converts a new task or schedule, applying this node's default network and partition policy.
+    /// Converts a new task or schedule to a spec, with this node's default network and partition
+    /// policy.
     ///
-    /// If some node is too old for a default, it is skipped with a notice, so that upgrades do not
-    /// stop work. A resent request keeps the policy of the stored task with this `id`.
+    /// A default that some node is too old to support is skipped with a notice, so that upgrades do
+    /// not stop work. A resent request keeps the policy of the stored task with this `id`.
     func spec(of view: SpecView, id: String?) async throws -> (spec: TaskSpec, notices: [String]) {
         let requested = try view.spec()
         return try await driver.read { node in
@@ -70,9 +71,9 @@ struct SubmissionRules: Sendable {
         return []
     }
 
-    /// Applies the rules for every submission, retry and schedule, and returns the spec to store.
+    /// Applies the access rules to a submission, retry or schedule, and returns the spec to store.
     ///
-    /// The retry of a task that ran as a Unix user keeps that account, for every caller.
+    /// A retry keeps the original task's Unix account, if any, no matter who requests the retry.
     func authorized(_ requested: TaskSpec, for caller: Caller) async throws -> TaskSpec {
         var spec = requested
         (spec.submitter, spec.submittingTask) = (caller.name, caller.task?.id)
@@ -120,7 +121,7 @@ struct SubmissionRules: Sendable {
         return UnixAccount(user: own.user, group: own.group)
     }
 
-    /// Refuses a task's exec into a more privileged task; `id` is a full ID.
+    /// Refuses a head job's exec session in a more privileged task; `id` is that task's full ID.
     func authorize(entering id: String, by caller: Caller) async throws {
         guard let task = caller.task else { return }
         let target = try await finder.resolve(MemberID(id)?.array ?? id)
@@ -144,7 +145,8 @@ struct SubmissionRules: Sendable {
         return id
     }
 
-    /// Rejects a user's chosen ID if it is another submitter's, or one a node may generate.
+    /// Rejects a task ID chosen by a user if another submitter uses it, or if a node could generate
+    /// it.
     func authorize(newID id: TaskID, by caller: Caller) async throws {
         guard caller.isRestricted else { return }
         // Require UUIDv7: nodes give chunks and scheduled runs predictable version 8 IDs.
@@ -166,8 +168,8 @@ struct SubmissionRules: Sendable {
 
     /// Whether a task mounts any host path while some node has a shared folder.
     ///
-    /// Checking the path is not enough: an earlier task may have made it a symlink, which the
-    /// task's node resolves later.
+    /// Every host path counts, since an earlier task may have turned it into a symlink to a shared
+    /// folder.
     private func mayReachSharedFolder(_ spec: TaskSpec) async throws -> Bool {
         guard spec.usesHostFiles else { return false }
         let labels = try await driver.read { $0.nodes(at: NodeDriver.now).flatMap(\.labels) }
@@ -220,7 +222,8 @@ extension Caller {
         }
     }
 
-    /// Refuses a user who reuses another's task ID, without revealing if the specs match.
+    /// Refuses a user who reuses another submitter's task ID, without revealing whether the specs
+    /// match.
     func checkRepeat(of id: TaskID, _ stored: TaskSpec) throws(Refusal) {
         guard !maySeeDetails(of: stored.submitter) else { return }
         throw Refusal(.conflict, "the ID \(id) already belongs to a different task")

@@ -6,7 +6,7 @@ import Synchronization
 /// The blob store is shared and content-addressed, so knowing a digest must not grant access: a
 /// user may refer only to content that it has proven to have. Evicted entries are uploaded again.
 final class UserFiles: Sendable {
-    /// What a digest stands for.
+    /// Whether a user has only the blob with a digest, or the whole tree with that root.
     ///
     /// A tree's root blob alone is no proof of having the tree.
     enum Kind { case blob, tree }

@@ -65,9 +65,9 @@ struct UserSocket: Sendable {
                 + "(\(errorText())); run the daemon as root, or as a member")
     }
 
-    /// Identifies the caller of a connection and checks its group membership.
+    /// Identifies a connection's caller, and checks that the caller is in the socket's Unix group.
     ///
-    /// The socket's file mode also keeps non-members out, but not root.
+    /// The socket's file mode is not enough, since root bypasses it.
     func caller(_ peer: PeerCredentials) async throws -> Caller {
         let name = try await UserDatabase.name(ofUser: peer.user)
         guard peer.isMember(of: group) else {

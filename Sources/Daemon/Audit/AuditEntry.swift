@@ -44,7 +44,7 @@ final class AuditEntry: Sendable {
 
     func note(_ caller: Caller) { facts.withLock { $0.caller = caller } }
 
-    /// Adds details, or replaces those of the same keys; they must hold no secret.
+    /// Adds fields to the entry, replacing any with the same keys; they must hold no secret.
     func note(_ details: [AuditLine.Field]) {
         guard route.isAudited else { return }
         facts.withLock { facts in
@@ -79,7 +79,8 @@ final class AuditEntry: Sendable {
         }
     }
 
-    /// Marks the request as continuing after its handler returns; a later `recording` logs its end.
+    /// Marks the request as continuing after its handler returns; a later call of `recording` logs
+    /// its result.
     func continues() { facts.withLock { $0.continues = true } }
 
     private var taskFragment: String? {

@@ -25,7 +25,8 @@ struct AuditLine {
         return metadata
     }
 
-    /// Quotes and escapes a value so that it cannot forge a field or a line, even for grep.
+    /// Quotes and escapes a value so that no reader, not even grep, sees a forged field or line in
+    /// it.
     private static func quoted(_ value: String) -> String {
         let isPlain = value.utf8.allSatisfy {
             (0x21...0x7E).contains($0) && !#""=\"#.utf8.contains($0)

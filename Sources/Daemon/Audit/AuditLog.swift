@@ -26,7 +26,8 @@ final class AuditLog: Sendable {
             metadata: [JSONLogHandler.fieldsKey: .dictionary(AuditLine.metadata(fields))])
     }
 
-    /// Logs an unauthenticated request, rate-limited; the next line counts the dropped lines.
+    /// Logs an unauthenticated request, unless rate-limited; the next line that is logged says how
+    /// many were dropped.
     func write(anonymous fields: [AuditLine.Field], at now: Instant = NodeDriver.now) {
         let omitted: Int? = anonymous.withLock { allowance in
             if allowance.renewal.map({ now >= $0 }) ?? true {

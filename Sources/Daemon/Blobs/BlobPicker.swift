@@ -3,9 +3,9 @@ import Model
 
 /// Decides which blobs of a tree to request from which peer.
 ///
-/// The holder, which has the whole tree, supplies the blobs that no neighbour (a peer that also
-/// fetches it) has or is receiving. It supplies the rest too if the neighbours are much slower, so
-/// that they cannot stall a fetch.
+/// The *holder* has the whole tree, and *neighbours* are peers that also fetch it. The holder
+/// supplies the blobs that no neighbour has or is receiving. If the neighbours are much slower, it
+/// supplies all blobs, so that they cannot stall a fetch.
 struct BlobPicker {
     private struct Neighbour {
         var isWhole = false
@@ -23,11 +23,12 @@ struct BlobPicker {
     private var handedOut: Set<UInt64> = []
     /// How long the tree's source node takes to send one blob.
     private var holderPace: Duration = .milliseconds(100)
-    /// When another node fetching the tree last sent a blob; initially, when the first one was
-    /// found.
+    /// When another node that fetches the tree last sent a blob here; until then, when the first
+    /// fetching peer was discovered.
     private var lastShared: Instant?
 
-    /// How many fetching peers may send to this node at once; more would delay each blob.
+    /// The most peers, among those also fetching the tree, that may send to this node at once; more
+    /// would delay each blob.
     private static let sendersMax = 3
     /// The minimum wait for a blob from another fetching peer before the source node is also asked.
     private static let patienceMin: Duration = .seconds(3)
@@ -54,7 +55,8 @@ struct BlobPicker {
 
     mutating func holderTook(_ time: Duration, for count: Int) { holderPace = time / count }
 
-    /// The next blobs to request from the tree's source node; none while it is better to wait.
+    /// The next blobs to request from the tree's source node; empty while other fetching peers are
+    /// expected to supply the rest.
     mutating func pickForHolder(atMost count: Int, at now: Instant) -> [BlobDigest] {
         guard hasNeighbours else { return pick(count) { _ in true } }
         let fresh = pick(count) { [handedOut, neighbours] key in

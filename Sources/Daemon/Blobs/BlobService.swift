@@ -46,7 +46,7 @@ final class BlobService: Sendable {
             limits: limits)
     }
 
-    /// Reports the store's inventory and changes, and sweeps it, until the task is canceled.
+    /// Reports the blob store's inventory and changes, and sweeps the store, until canceled.
     func run(report: @escaping Reporter) async {
         while await !observe(report) {
             guard (try? await Task.sleep(for: BlobService.retryInterval)) != nil else { return }
@@ -104,8 +104,10 @@ final class BlobService: Sendable {
         }
     }
 
-    /// Fetches an image's or tree's missing blobs from `peer`, and from other nodes that are
-    /// fetching it, whose addresses `resolve` finds.
+    /// Fetches an image's or tree's missing blobs from `peer`, and from other nodes that also fetch
+    /// it.
+    ///
+    /// `resolve` looks up those nodes' addresses.
     func fetch(
         _ root: BlobRoot, from peer: BlobPeer, for purpose: TreeWriter.Purpose = .transfer,
         resolve: @escaping SwarmFetch.Resolve = { _ in nil },
@@ -166,7 +168,7 @@ final class BlobService: Sendable {
         }
     }
 
-    /// How many bytes of a tree peers have fetched from this node lately.
+    /// How many bytes of `tree` this node has recently sent to peers.
     func sentBytes(of tree: BlobDigest) -> UInt64 { traffic.sentBytes(of: tree) }
 
     /// How many bytes of blobs peers have sent since the daemon started.
@@ -257,7 +259,7 @@ extension Refusal {
 }
 
 extension FetchResult {
-    /// Classifies an error as a peer's failure, which another peer may avoid, or a local one.
+    /// Classifies a fetch error as local, or as the peer's, in which case another peer may succeed.
     fileprivate init(_ error: any Error) {
         let curable: [BlobError.Code] = [.corrupt, .truncated, .incomplete, .notFound, .busy]
         switch error {

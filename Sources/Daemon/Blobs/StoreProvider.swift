@@ -13,7 +13,8 @@ final class StoreProvider: BlobProvider {
     /// The image blobs that are being hashed.
     private let verifying = Mutex<Set<BlobDigest>>([])
 
-    /// How many image blobs are verified at once; a peer repeats a dropped request if needed.
+    /// How many image blobs are verified at once; excess requests are dropped, and peers resend
+    /// them.
     private static let verificationsMax = 2
 
     /// The payload that peers fetch to test their route to this node: several full-size packets.

@@ -19,10 +19,11 @@ final class SwarmFetch: Sendable {
     private let resolve: Resolve
     private let receive: Receive
     private let picker = Mutex(BlobPicker())
-    /// One `Task` per peer that also fetches the tree; unstructured, so that the fetch never waits
-    /// to connect to a dead machine.
+    /// A Swift `Task` for each peer that also fetches the tree; they are unstructured, so that the
+    /// fetch never waits for a connection to a dead machine.
     private let neighbours = Mutex<[NodeID: Task<Void, Never>]>([:])
-    /// The cursor in the source node's list of sent blobs; `nil` if that node is too old for one.
+    /// How far this node has read the source node's list of sent blobs; `nil` if the source's
+    /// version keeps no such list.
     private let cursor = Mutex<UInt32?>(0)
 
     /// The target time to fetch a batch of blobs: far above a round trip, far below a whole fetch.

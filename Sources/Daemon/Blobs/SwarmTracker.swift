@@ -10,7 +10,7 @@ final class SwarmTracker: Sendable {
         /// The nodes that fetch the tree, in the order of their first requests.
         var fetchers: [NodeID] = []
         var keys: ArraySlice<UInt64> = []
-        /// The cursor that a peer has once it has been told of all blobs in `keys`.
+        /// The cursor just past the last blob in `keys`.
         var end: UInt32 = 1
         var lastUse = ContinuousClock.now
     }
@@ -29,8 +29,9 @@ final class SwarmTracker: Sendable {
     /// Starts tracking a tree that this node begins to fetch.
     func join(_ tree: BlobDigest) { use(tree) { _ in } }
 
-    /// Records, for other fetchers of a tree, a blob that this node received or, as its source,
-    /// sent.
+    /// Records a blob of `tree` to announce to other nodes that fetch the tree.
+    ///
+    /// A fetching node records the blobs that it receives, and the source node those that it sends.
     func note(_ blob: BlobDigest, of tree: BlobDigest) {
         swarms.withLock { swarms in
             guard var swarm = swarms.removeValue(forKey: tree) else { return }

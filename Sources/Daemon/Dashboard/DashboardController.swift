@@ -14,7 +14,7 @@ struct DashboardController: Sendable {
 
     /// How long an overview waits for the first usage readings from peers.
     private static let useAnswerWait: Duration = .milliseconds(150)
-    /// The valid numbers of attempts in a timeline, and of cells in an array's map.
+    /// The allowed range for how many timeline attempts, or array map cells, a request asks for.
     private static let itemCounts = 1...10_000
 
     init(

@@ -19,7 +19,8 @@ final class SharedResults<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         self.lifetimeMin = lifetimeMin
     }
 
-    /// The recent or pending result for a key, or else a new one; a failure is not kept.
+    /// Returns the cached or pending result for `key`, or else computes it; failures are not
+    /// cached.
     func value(
         for key: Key, compute: @escaping @Sendable () async throws -> Value
     ) async throws -> Value {

@@ -2,7 +2,8 @@ import Cluster
 import Model
 import NIOCore
 
-/// Notifies watchers, which wait for certain tasks to change, and followers (event streams).
+/// Notifies event streams (*followers*) of all changes, and waiting requests (*watchers*) of
+/// changes to their tasks.
 ///
 /// Everything happens on the driver's event loop.
 final class ChangeFeed: @unchecked Sendable {
@@ -24,7 +25,7 @@ final class ChangeFeed: @unchecked Sendable {
     private static let arrayInterval: TimeAmount = .milliseconds(200)
     /// The maximum number of open event streams.
     static let followersMax = 1_024
-    /// How long a closed event stream can be resumed, in keep-alive intervals (5 minutes).
+    /// How long a closed event stream can be resumed, in keep-alive intervals; 30 make 5 minutes.
     ///
     /// After that, a node without streams stops recording changes, to save work.
     static let lingerCountMax = 30

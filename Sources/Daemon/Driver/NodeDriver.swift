@@ -391,8 +391,10 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Watching
 
-    /// Calls `look`, and again whenever a task in its `awaited` result changes, until `awaited` is
-    /// empty or `limit` has passed.
+    /// Calls `look` until it returns no `awaited` tasks or `limit` has passed, and returns its last
+    /// value.
+    ///
+    /// Between calls, it waits for one of the `awaited` tasks to change.
     ///
     /// - Throws: `CancellationError` if the node has not started or has stopped.
     func watch<Value: Sendable>(

@@ -73,7 +73,8 @@ struct EventBuffer {
         return (number, nil)
     }
 
-    /// Reads the events after `position` and advances it; starts with a gap if some were lost.
+    /// Reads the events after `position` and advances it; a `gap` event comes first if any were
+    /// lost.
     func read(after position: inout UInt64) -> [Event] {
         var events: [Event] = []
         let dropped = newest - UInt64(ring.count)

@@ -9,7 +9,7 @@ struct EventController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// How often an array member's event stream polls its chunk's log, if it shares the chunk.
+    /// How often an array member's event stream polls the log of a chunk with several members.
     private static let memberPollInterval: Duration = .seconds(2)
     private static let keepAlive = ByteBuffer(string: ": \n\n")
 
@@ -40,7 +40,8 @@ struct EventController: Sendable {
             }
         case .member(let member):
             return Self.eventStream { write in
-                // Array members' events are not stored, so a resumed stream starts with a gap.
+                // Array members' events are not stored, so a resumed stream starts with a `gap`
+                // event.
                 if lastID != nil {
                     let gap = EventBuffer.Event(
                         id: try await driver.newestEventID(), content: .gap(.unknownID))
@@ -75,9 +76,10 @@ struct EventController: Sendable {
         }
     }
 
-    /// Reports the changes of a task until it has ended for good.
+    /// Reports a task's changes until it has ended for good.
     ///
-    /// Its present state comes first on a new stream, and after each gap.
+    /// The task's current state is sent at the start of a new stream, and whenever events were
+    /// missed.
     static func follow(
         _ id: TaskID, _ reader: EventReader, _ driver: NodeDriver, isResumed: Bool,
         send: (EventBuffer.Event) async throws -> Void

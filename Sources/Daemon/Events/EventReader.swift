@@ -14,7 +14,8 @@ final class EventReader: @unchecked Sendable {
     private var position: UInt64
     private var keepAliveCount: Int
 
-    /// The stream's first event: a gap, or a keep-alive that gives the reader an ID to resume after.
+    /// The stream's first event: `gap` if events were missed, or else a keep-alive whose ID lets
+    /// the reader resume later.
     let opening: EventBuffer.Event
 
     /// Opens a stream after event `id`, or from now on; call it on the driver's event loop.
@@ -30,7 +31,7 @@ final class EventReader: @unchecked Sendable {
             id: feed.buffer.id(start.position), content: start.gap.map { .gap($0) } ?? .keepAlive)
     }
 
-    /// Waits for the next events; `nil` when the node has stopped, and all are read.
+    /// Waits for the next events; `nil` once the node has stopped and no unread events remain.
     func next() async throws -> [EventBuffer.Event]? {
         var wakeUps = wakeUps.makeAsyncIterator()
         var isOpen = true

@@ -54,7 +54,8 @@ struct ForwardController: Sendable {
         }
     }
 
-    /// Splices the client's connection to the task's (`leg`); the response only holds it open.
+    /// Splices the client's connection to `leg`, the connection to the task; the returned response
+    /// only keeps the client's connection open.
     private func join(_ client: any NIOCore.Channel, _ leg: ForwardService.Leg) async throws
         -> Response
     {

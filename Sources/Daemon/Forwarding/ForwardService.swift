@@ -27,7 +27,8 @@ final class ForwardService: Sendable {
     private let transport: Transport
     private let counts = Mutex<[TaskID: Int]>([:])
 
-    /// Registers the forward server with the transport, which must serve blobs but not be open yet.
+    /// Registers the forward server with the transport; call it after the blob server is
+    /// registered, and before the transport opens.
     init(runner: ContainerRunner?, transport: Transport) {
         self.runner = runner
         self.transport = transport

@@ -7,7 +7,7 @@ struct BuildFolders {
     let layout: HostLayout
 
     private let name = DataMarks.ownBuild.description
-    /// A folder that lists the builds in use here, for other hosts that share the home.
+    /// A folder that tells hosts with the same home folder which builds this host uses.
     private var uses: String { "\(layout.own)/uses" }
 
     /// Links the running program's build as the node's current build.

@@ -4,16 +4,16 @@ import Foundation
 import NodeIO
 import Runner
 
-/// Whether a node can run on this host with some options, and what it would not enforce.
+/// Whether a node with given options can run on this host, and which limits it could not enforce.
 struct HostFitness {
     private var obstacle: String?
     private var findings: [Doctor.Finding] = []
 
-    /// Checks the options, and has `daemon doctor` run a container with them.
+    /// Checks the options, and tests them in a container through `daemon doctor`.
     init(_ options: OptionTexts, directory: String) {
         do {
             var checked = options
-            // The group does not exist until the node starts, so check with GID 0.
+            // The default user group is created when the node starts, so check with GID 0 instead.
             if geteuid() == 0, options["user-group"] == [UserGroup.name] {
                 checked["user-group"] = ["0"]
             }

@@ -21,7 +21,7 @@ struct HostLayout {
     /// The command that runs the node.
     var serve: [String] { ["\(build)/daemon", "host", "serve"] }
 
-    /// A system change made for the node, and undone when it is deleted.
+    /// A change that setup made to the host's system; deleting the node undoes it.
     enum Addition: String {
         case group, linger
     }

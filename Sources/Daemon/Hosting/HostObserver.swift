@@ -3,7 +3,7 @@ import Glibc
 import NodeIO
 import Secrets
 
-/// Reports on a node run by root to a user without sudo, by querying the node's user socket.
+/// Reports on a node that runs as root by querying its user socket, for users without sudo.
 struct HostObserver {
     let user: String
 

@@ -70,7 +70,8 @@ struct LocalNode {
         try await describe(in: &report)
         for old in report.members
         where old.state.isMember && old.id != report.nodeID && old.name == report.node?.name {
-            // Evict this host's former node only if it had no tasks: they may outlive its data.
+            // Evict this host's former node only if it ran no tasks: containers may still run after
+            // the node's data is deleted.
             if old.address == report.node?.address, old.running == 0,
                 (try? await api.evict(old.id)) != nil
             {
@@ -119,7 +120,8 @@ struct LocalNode {
 
     /// Checks that the node listens at its advertised address.
     ///
-    /// Outgoing connections hide a wrong address until two nodes both advertise a wrong one.
+    /// A wrong address can go unnoticed, since the node still connects out to its peers. That fails
+    /// once two nodes both advertise wrong addresses.
     func checkAddress() async throws {
         var report = HostReport()
         try await describe(in: &report)

@@ -49,7 +49,7 @@ struct NodeChoices {
         (self.former, self.wanted) = (former, wanted)
     }
 
-    /// The other nodes with data visible here, each named by its host or data directory.
+    /// The host names or data directories of the other nodes whose data this host can see.
     func otherNodes(_ layout: HostLayout) -> [String] {
         let (hosts, named) = ("\(layout.programs)/hosts", layout.user.hostDirectories)
         let near =
@@ -65,8 +65,9 @@ struct NodeChoices {
         } + far
     }
 
-    /// The host's new address, if DHCP replaced the advertised one; applies only to addresses that
-    /// `client cluster up` chose, which have port 0.
+    /// The host's new address, if DHCP replaced the advertised one.
+    ///
+    /// Only an address with port 0 is replaced, since that port means `client cluster up` chose it.
     private static func successor(of advertised: String) -> String? {
         guard advertised.hasSuffix(":0"),
             let old = try? DaemonSettings.address(advertised, option: "").ip,

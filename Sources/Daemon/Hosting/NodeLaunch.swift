@@ -6,8 +6,8 @@ import Secrets
 
 /// Turns `daemon host serve` into `daemon start` or `daemon join`.
 ///
-/// It bootstraps a cluster only when `up` has just asked, never because an interrupted join or an
-/// unmounted disk left the data directory empty.
+/// It bootstraps a cluster only if `client cluster up` has just requested that. An empty data
+/// directory is not enough: it may result from an interrupted join or an unmounted disk.
 struct NodeLaunch {
     let layout: HostLayout
 

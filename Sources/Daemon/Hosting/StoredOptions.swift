@@ -3,7 +3,8 @@ import NodeIO
 import Runner
 import Secrets
 
-/// The options of a host's node, in the environment file that the packaged unit reads too.
+/// The options of a host's node, stored in the environment file that the package's systemd unit
+/// also reads.
 struct StoredOptions {
     let path: String
 
@@ -100,7 +101,8 @@ struct StoredOptions {
         Files.exists(path) ? try TextFile(path: path).lines.map(\.text) : []
     }
 
-    /// Writes the file and keeps its mode (default 0644): clients read it to find the socket.
+    /// Writes the options file and keeps its mode; the default is 0644, since clients read the file
+    /// to find the socket.
     private func save(_ lines: [String], to target: String) throws {
         let mode = Files.permissions(path) ?? 0o644
         try HostLayout.write(lines.map { "\($0)\n" }.joined(), to: target, mode: mode)

@@ -3,7 +3,7 @@ import NodeIO
 import Runner
 import Secrets
 
-/// Runs the node as a systemd system unit, or a lingering user's unit.
+/// Runs the node as a systemd unit: a system unit, or a user unit with lingering enabled.
 struct SystemdService: NodeService {
     let layout: HostLayout
 
@@ -15,7 +15,8 @@ struct SystemdService: NodeService {
         "LimitMEMLOCK", "OOMScoreAdjust",
     ]
 
-    /// `magpie.service` for root, else a name per host, as hosts may share a home folder.
+    /// The unit's name: `magpie.service` for root; otherwise it differs per host, since hosts may
+    /// share a home folder.
     private var name: String {
         layout.isRoot ? "magpie.service" : "magpie-\(layout.host.name).service"
     }
@@ -25,8 +26,9 @@ struct SystemdService: NodeService {
     private var path: String { "\(folder)/\(name)" }
     private var systemctl: [String] { layout.isRoot ? ["systemctl"] : ["systemctl", "--user"] }
 
-    /// Adapts the packaged systemd unit to run `words`; given `host`, it becomes a user unit that
-    /// starts only on that host.
+    /// Adapts the package's systemd unit to run the command `words`.
+    ///
+    /// If `host` is given, the result is a user unit that starts only on that host.
     static func unit(from packaged: String, running words: [String], host: String?) -> String {
         let command = words.map {
             "\"" + $0.replacing("%", with: "%%").replacing(/["\\]/) { "\\\($0.output)" } + "\""

@@ -9,7 +9,7 @@ struct UserGroup {
     static let name = "magpie"
     /// The group's preferred GID, outside the ranges that `groupadd` and systemd allocate from.
     ///
-    /// It is fixed because tasks carry groups between hosts by number.
+    /// It should be the same on all hosts, since a task's account records its groups by GID.
     private static let usualID = "60946"
 
     func admits(to group: String) -> Bool {

@@ -42,7 +42,8 @@ struct UserManager {
             home: isAutomounted ? .automounted : MountTable.isRemote(home) ? .remote : .local)
     }
 
-    /// Warnings, with fixes, if the stop timeout is too short or home is mounted too late.
+    /// Warnings, with fixes, if the unit's stop timeout is too short, or if the user's home folder
+    /// is mounted too late at boot.
     var findings: [Doctor.Finding] {
         properties["LoadState"] == "loaded" ? [shutdown, boot].compactMap { $0 } : []
     }
@@ -59,7 +60,7 @@ struct UserManager {
     }
 
     private var boot: Doctor.Finding? {
-        // A unit ordered after user sessions starts after network mounts, but not after autofs.
+        // `systemd-user-sessions` waits for network mounts, but not for autofs.
         let enough: [Substring] =
             home == .automounted
             ? ["autofs.service"] : ["remote-fs.target", "systemd-user-sessions.service"]

@@ -16,7 +16,8 @@ actor ImageService {
     /// The blobs being written, each with its queue of waiting writers.
     private var turns: [ImageDigest: [CheckedContinuation<Void, Never>]] = [:]
 
-    /// The limit on incoming blobs, and separately manifests; the least recently used is dropped.
+    /// The most blobs, and also the most manifests, that may be incoming at once; beyond that, the
+    /// least recently used is dropped.
     static let incomingMax = 8
 
     init(store: ImageStore) {

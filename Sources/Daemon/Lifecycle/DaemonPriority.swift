@@ -4,12 +4,12 @@ import Foundation
 import Logging
 import NIOCore
 
-/// Keeps tasks that saturate the machine from starving the thread that renews the lease.
+/// Raises the daemon's priority, so that busy tasks cannot starve the thread that renews the lease.
 ///
-/// Each step needs a privilege, and is skipped without it. Tasks inherit none of them. Source:
-/// decision 60.
+/// Each setting needs a privilege, and is skipped without it. Tasks inherit none of the settings.
+/// Source: decision 60.
 enum DaemonPriority {
-    /// How far the event loop's nice value is lowered, giving it 9 times conmon's CPU weight.
+    /// How much to lower the event loop's nice value; 10 gives it 9 times conmon's CPU weight.
     private static let niceSteps: Int32 = 10
     /// The daemon's OOM score, as in the systemd unit; the launcher resets it for tasks.
     private static let outOfMemoryScore = -500

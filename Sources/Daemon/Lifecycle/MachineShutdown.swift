@@ -14,7 +14,7 @@ struct MachineShutdown {
     private static let saveTimeMax: Duration = .seconds(100)
     /// How long to wait for the lock to confirm the tasks' ends; the cluster may be down too.
     private static let confirmationTimeMax: Duration = .seconds(5)
-    /// How long systemd must wait for the daemon to stop its tasks at machine shutdown.
+    /// How long systemd must wait at machine shutdown while the daemon stops this node's tasks.
     static let timeMax = saveTimeMax + confirmationTimeMax
     private static let lookInterval: Duration = .milliseconds(100)
 

@@ -5,8 +5,9 @@ import NodeIO
 
 /// The address that a restarted node advertises if it has a wildcard bind and no `--advertise`.
 ///
-/// The address that peers know is preferred: the default route may lead to another network, and the
-/// machine may get its addresses after the daemon starts.
+/// The node prefers its previous address, which peers know. A fresh choice could be wrong: the
+/// default route may lead to another network, or the machine may get its addresses after the daemon
+/// starts.
 enum RestartAddress: Equatable {
     /// The machine still has the address that peers know.
     case same([UInt8])
@@ -24,7 +25,7 @@ enum RestartAddress: Equatable {
     /// The polling interval while waiting for the address.
     private static let lookInterval: Duration = .milliseconds(250)
 
-    /// Chooses from the machine's current addresses and routes.
+    /// Chooses a restarted node's address from the machine's current addresses and routes.
     ///
     /// - Parameters:
     ///   - known: The addresses stored on disk.

@@ -61,7 +61,7 @@ struct ServerLifecycle: Sendable {
                 await signals.wait()
                 if let failure = await driver.failure() { throw failure }
             }
-            // The first task to finish, by a signal or by a failure, ends all others.
+            // The first Swift task to finish, after a signal or a failure, ends the whole group.
             let first = await group.nextResult()
             // Stop the node first, so that requests waiting on it end and disconnect.
             await end()
@@ -140,8 +140,8 @@ struct ServerLifecycle: Sendable {
 
     /// Gives the local socket mode 0600.
     ///
-    /// No other user can connect before that either: connecting needs write permission, which the
-    /// daemon's umask of 022 withholds.
+    /// Even before this call no other user can connect: connecting needs write permission, which
+    /// the daemon's umask of 022 withholds.
     private func restrictSocket() throws {
         guard chmod(socket, 0o600) != 0 else { return }
         let cause = errorText()
@@ -149,7 +149,7 @@ struct ServerLifecycle: Sendable {
             "socket \(socket): could not set its mode (\(cause)); check its directory")
     }
 
-    /// Runs a server, and adds its address and a remedy to the error that ends it.
+    /// Runs a server; if it fails, adds the server's address and `remedy` to the error.
     private static func naming(
         _ subject: String, remedy: String, _ body: () async throws -> Void
     ) async throws {
@@ -205,7 +205,7 @@ private struct ListenerBarrier: Sendable {
         (stream, continuation) = AsyncStream.makeStream()
     }
 
-    /// Reports one socket: its TCP address, or `nil` for the local socket.
+    /// Reports that an API socket is listening; `address` is `nil` for the local socket.
     func opened(_ address: PeerAddress?) { continuation.yield(address) }
 
     /// Waits until all sockets listen.

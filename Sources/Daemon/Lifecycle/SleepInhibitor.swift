@@ -5,7 +5,8 @@ import Runner
 
 /// Holds a logind inhibitor lock against sleep while the node has tasks.
 struct SleepInhibitor {
-    /// The process holding the sleep inhibitor lock until its stdin closes, as at daemon exit.
+    /// The process that holds the sleep inhibitor lock; it releases the lock when its stdin closes,
+    /// which also happens when the daemon exits.
     private var holder: (process: Child, input: Descriptor)?
     private let program: String
     private let logger: Logger

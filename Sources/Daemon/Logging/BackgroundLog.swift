@@ -2,7 +2,8 @@ import Dispatch
 import Logging
 import Synchronization
 
-/// Writes log entries on a thread of its own, for the event loop that renews the lease.
+/// Writes log entries on a separate thread, so that logging never blocks the event loop that renews
+/// the lease.
 ///
 /// A write to standard error blocks while its disk is overloaded or its pipe is full.
 final class BackgroundLog: Sendable {

@@ -68,8 +68,8 @@ struct DeviceWatch: Sendable {
                 || watch.labels != before.labels
             {
                 try await Task.sleep(for: Self.writeTime)
-                // Create the `/dev` files that a GPU driver lacks if it was loaded after the daemon
-                // started.
+                // Create the GPUs' `/dev` files, which are missing if their driver was loaded after
+                // the daemon started.
                 await thread.run { GPUDriver.makeNodes() }
                 watch.roll = watch.census.roll
                 watch.catalog = settings.readCatalog(watch.roll)

@@ -18,7 +18,7 @@ final class MachineWatch: Sendable {
     private static let interval: Duration = .seconds(1)
     private static let loadInterval: Duration = .seconds(3)
 
-    /// Runs a first check, since the node may claim a task at once.
+    /// Checks the mounts and devices immediately, since the node may claim a task at once.
     init(_ settings: DaemonSettings, devices: DeviceWatch?, logger: Logger) {
         (self.settings, self.devices, self.logger) = (settings, devices, logger)
         let shared = SharedFolder.paths(in: settings.labels) + settings.softwareFolders

@@ -12,7 +12,7 @@ enum RemoteShellFrames {
     /// An empty frame; writing it fails if `magpie-rsh` is gone.
     static let probe = frame(.output, [])
 
-    /// The frames for a reply, and the next offset to read; `nil` at the end.
+    /// Encodes a reply as frames; `next` is the next offset to read, or `nil` at the end.
     static func frames(of answer: ExecSessionReply) -> (ByteBuffer, next: UInt64?) {
         guard case .output(let runs, let next, let end) = answer else {
             if case .refused(_, let reason) = answer { return (failure(reason), nil) }

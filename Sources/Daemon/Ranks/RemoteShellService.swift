@@ -5,9 +5,9 @@ import NIOPosix
 import Runner
 import Synchronization
 
-/// Listens for `magpie-rsh` in each container whose task has a launcher.
+/// Listens for `magpie-rsh` in each container whose task has a launcher, such as `mpirun`.
 ///
-/// The socket determines which ranks a connection reaches, so no credentials are needed.
+/// A container's socket reaches only the ranks of its own attempt, so no credentials are needed.
 enum RemoteShellService {
     /// The connections of one container.
     private final class Connections: Sendable {

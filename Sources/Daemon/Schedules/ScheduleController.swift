@@ -12,7 +12,7 @@ struct ScheduleController: Sendable {
 
     /// The number of run times in a preview.
     private static let previewCount = 5
-    /// The shortest abbreviation of an ID; a mistyped name such as `db` must not match one.
+    /// The minimum length of an abbreviated ID, so that a mistyped name such as `db` matches no ID.
     private static let abbreviationLengthMin = 6
 
     init(_ driver: NodeDriver, _ rules: SubmissionRules, _ trees: ClusterTrees) {
@@ -66,7 +66,7 @@ struct ScheduleController: Sendable {
         let now = NodeDriver.wallTime
         let timetable = Timetable(
             expression, in: zone, repeatsAfter: mayRepeat && expression.isWildcard ? now : nil)
-        // Iterate by instant, so that all runs in an hour that clocks skip appear as one run.
+        // Step by instant, not by local time: when clocks skip an hour, its runs merge into one.
         let times = sequence(first: now) { timetable.next(after: $0) }
         return try .json(times.dropFirst().prefix(Self.previewCount).map(Quantities.text))
     }

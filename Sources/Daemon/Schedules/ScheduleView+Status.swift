@@ -26,7 +26,8 @@ extension ScheduleView {
 }
 
 extension ScheduleRunView {
-    /// Describes a retained run; a scheduled run's submission time is its due time.
+    /// Describes a run whose task is still in the table; its submission time serves as its due
+    /// time.
     init(_ task: TaskStatus, skip: RunSkip?) {
         self.init(task, due: task.submitted, skip: skip)
         if case .manualRun = task.spec.scheduleRole { manual = true }

@@ -11,7 +11,8 @@ typealias OptionTexts = [String: [String]]
 /// in a configuration file.
 struct DaemonFlag: Sendable {
     enum Form {
-        /// Takes no value on the command line, and `true` or `false` elsewhere.
+        /// A Boolean option: a bare flag on the command line, and `true` or `false` in a variable
+        /// or file.
         case toggle
         /// The option takes one value; if it is repeated, the last wins.
         case single

@@ -60,7 +60,8 @@ struct DaemonSettings {
     /// The limit on a node's total label size; labels are in every packet about the node.
     static let labelsSizeBytesMax = 320
 
-    /// Reads options from the command line, else the environment, else the file.
+    /// Reads the options; the command line overrides the environment, which overrides configuration
+    /// files.
     init(given: OptionTexts) throws {
         var values = try DaemonSettings.files(DaemonOptionTable.all.config.read(given))
         let variables = DaemonSettings.environment(ProcessInfo.processInfo.environment)

@@ -11,7 +11,8 @@ enum JoinTokenSource: Equatable, Sendable {
     /// No token option was given: prompt at the terminal, if any.
     case terminal
 
-    /// The names of the two token options; setting one overrides both in lower-priority sources.
+    /// The names of the two token options; a source that sets either, such as the command line,
+    /// overrides both options in all lower-priority sources.
     static let options = ["token", "token-file"]
 
     init(text: String?, file: String?) throws {

@@ -6,7 +6,8 @@ import Secrets
 
 /// The values of `--resource`, `--cdi-dir` and `--exclude-gpu`.
 struct ResourceSettings {
-    /// The counts from `--resource`; 0 keeps a node from offering devices that it finds.
+    /// The counts from `--resource`; with a count of 0, the node does not offer that resource even
+    /// if it detects devices.
     let counts: [String: UInt32]
     /// Where CDI specs are read; a later folder wins.
     let cdiFolders: [String]

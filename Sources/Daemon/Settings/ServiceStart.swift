@@ -13,12 +13,13 @@ struct ServiceStart {
 
     private static let usual = ServiceFile.usualDirectory
 
-    /// Whether systemd has started this process from the unit, which has `StateDirectory=magpie`.
+    /// Whether Magpie's systemd unit started this process, judging by its `StateDirectory=magpie`.
     static func isUnit(_ environment: [String: String]) -> Bool {
         environment["STATE_DIRECTORY"]?.split(separator: ":").contains(usual[...]) == true
     }
 
-    /// Prepares the checks; `nil` unless the systemd unit runs this daemon or uses `directory`.
+    /// Prepares the checks; `nil` unless the systemd unit runs this daemon, or `directory` is the
+    /// unit's data directory.
     init?(directory: String, environment: [String: String]) {
         file = ServiceFile()
         guard Self.isUnit(environment) || directory == file.dataDirectory else { return nil }

@@ -33,7 +33,8 @@ struct DataDirectory: ~Copyable {
     /// How many times the lock is tried, 20 ms apart.
     private static let lockTriesMax = 25
 
-    /// Locks with retries, since a killed daemon's child may hold the lock until its exec.
+    /// Takes the directory's lock, retrying because a killed daemon's child may hold it until
+    /// `exec`.
     private static func lock(_ path: String) throws -> Descriptor {
         for attempt in 1...lockTriesMax {
             let descriptor = Descriptor(path: "\(path)/lock", O_RDWR | O_CREAT)

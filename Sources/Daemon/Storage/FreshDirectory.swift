@@ -4,15 +4,16 @@ import Synchronization
 
 /// A data directory that was empty at startup, and is cleaned up if the node never starts.
 ///
-/// Once the node has started, a sponsor may have admitted it even though the reply was lost. So its
-/// key and other files then stay for the next start.
+/// Once the node has started, its key and other files are kept even if the join fails: a sponsor
+/// may have admitted it, with only the reply lost.
 final class FreshDirectory: Sendable {
     private let path: String
     /// The directories that the daemon created, outermost first.
     private let made: [String]
     private let hasRun = Atomic(false)
 
-    /// Entries that an "empty" directory may have; a rootless daemon makes some before re-exec.
+    /// The entries that a directory may contain and still count as empty; a rootless daemon creates
+    /// some of them before it re-executes itself.
     private static let blank: Set<String> = ["lock", "run", lostAndFound]
     private static let lostAndFound = "lost+found"
 
@@ -36,7 +37,8 @@ final class FreshDirectory: Sendable {
         where DataDirectory.isOurs(name) && name != "lock" && name != FreshDirectory.lostAndFound {
             try? FileManager.default.removeItem(atPath: "\(path)/\(name)")
         }
-        // Unlink the lock file last, still locked, so that a waiting daemon makes a new one.
+        // Unlink the lock file last, while holding the lock, so that a waiting daemon creates a new
+        // file.
         unlink("\(path)/lock")
         for directory in made.reversed() { rmdir(directory) }
     }

@@ -10,8 +10,10 @@ enum LocalFolder {
     static let advice =
         "the home folder is on the network, so the node uses \(path), which the host may clean; if there is a better local folder, set data-dir"
 
-    /// Whether to use a folder on a local disk instead of `directory`, because that is a default
-    /// data directory on a network mount and holds no node.
+    /// Whether to use a folder on a local disk instead of `directory`.
+    ///
+    /// True if `directory` is a rootless node's default, lies on a network mount, and holds no node
+    /// yet.
     static func replaces(_ directory: String) -> Bool {
         let user = UserNode(ProcessInfo.processInfo.environment)
         return geteuid() != 0 && [user.usualDirectory, user.hostDirectory].contains(directory)

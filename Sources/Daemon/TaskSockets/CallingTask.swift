@@ -3,7 +3,7 @@ import Runner
 
 /// A task that calls the API; its requests may reach only host files that it already mounts.
 struct CallingTask: Sendable {
-    /// The calling task's ID as users see it; for a chunk or rank, that of its array or task.
+    /// The calling task's ID as users see it: a chunk has its array's ID, and a rank its task's ID.
     let id: TaskID
     let spec: TaskSpec
 
@@ -12,14 +12,17 @@ struct CallingTask: Sendable {
         spec.volumes.contains(VolumeMount(source: folder, target: folder, isReadOnly: false))
     }
 
-    /// Gives a submitted task with host mounts the calling task's account; throws if it asks for
-    /// more access than the caller has.
+    /// Checks that `child`, which the calling task submits, asks for no more access than the caller
+    /// has.
+    ///
+    /// If `child` mounts host files, it gets the calling task's Unix account.
     func confine(_ child: inout TaskSpec) throws(AccessDenied) {
         child.account = child.usesHostFiles ? spec.account : nil
         try authorize(reaching: child)
     }
 
-    /// Refuses to submit or exec into a task with more host file access than this one.
+    /// Throws if `other`, which the calling task wants to submit or exec into, has more access to
+    /// host files than the calling task.
     func authorize(reaching other: TaskSpec) throws(AccessDenied) {
         guard other.usesHostFiles, let excess = excess(of: other) else { return }
         throw AccessDenied.beyondTask(excess)
@@ -49,7 +52,8 @@ struct CallingTask: Sendable {
             return spec.account == other.account
         }
         let (own, wanted) = (spec.options, other.options)
-        // Two tasks' users match only in the same image, which defines names and the default user.
+        // Compare users only if both tasks have the same image, since the image defines the user
+        // names and the default user.
         let isRoot = own.user == nil && spec.rootfs == .host
         return (isRoot || own.user == wanted.user && spec.rootfs == other.rootfs)
             && (wanted.hasUserNamespace || !own.hasUserNamespace)

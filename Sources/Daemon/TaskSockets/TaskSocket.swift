@@ -18,7 +18,8 @@ final class TaskSocket: Sendable, ConnectionLimit {
         (self.container, self.driver) = (container, driver)
     }
 
-    /// Serves the API in a container that may use it; its connections end with the listener.
+    /// Serves the API on a container's socket, if it has one; closing the returned listener also
+    /// closes its connections.
     static func listen(in folder: ClientFolder, _ server: APIServer, _ driver: NodeDriver)
         -> (any NIOCore.Channel)?
     {

@@ -50,7 +50,8 @@ package struct Eligibility: Sendable {
         return reasons
     }
 
-    /// Why a peer can't run the task, per its metadata; a drain is listed only as the sole reason.
+    /// Why a peer can't run the task, according to its metadata; a drain is listed only if there is
+    /// no other reason.
     package static func reasons(against spec: TaskSpec, on member: NodeMetadata) -> [Ineligibility]
     {
         let reasons = Eligibility(member, assuming: true).reasons(against: spec)

@@ -11,7 +11,8 @@ package enum Ineligibility: Hashable, Sendable {
     case troubled(NodeTrouble)
     /// The node's machine lacks something that the task needs.
     case faulty(MachineFault)
-    /// The node does not advertise what it allows; `release` is set if it is too old to do so.
+    /// The node does not advertise what it allows tasks to use; if that is because the node is too
+    /// old, `release` is its version.
     case unconfirmed(release: String?)
     /// An operator has drained the node, or is draining it, perhaps with a reason.
     case drained(state: String, reason: String)
@@ -47,7 +48,7 @@ package enum Ineligibility: Hashable, Sendable {
     case noSubordinateUsers
     /// The task must run as the Unix user who submitted it, and the node is rootless.
     case noHostUsers
-    /// The task has a required field, with this tag, that the node's version does not know.
+    /// The task's spec has a required field that the node's version does not know; holds its tag.
     case unknownField(String)
 
     /// Whether the reason is a drain.

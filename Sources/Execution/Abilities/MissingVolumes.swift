@@ -6,8 +6,9 @@ package import Table
 /// The unfinished tasks that this node declined because it lacks a volume's folder.
 ///
 /// The folder is checked only after a claim, as the task's user. Once all other nodes have declined
-/// too, this node claims the task again, to fail it. Declines are known from attempt rows and also
-/// from gossip, since a record keeps few rows and an array has many records.
+/// too, this node claims the task again, to fail it. Nodes learn who declined from attempt rows and
+/// from gossip. Rows alone are not enough: a record keeps only a few, and each chunk of an array
+/// has its own record.
 package struct MissingVolumes: Sendable {
     /// How many unfinished records this node has declined, for each task or array.
     private var counts: [TaskID: Int] = [:]
@@ -17,8 +18,8 @@ package struct MissingVolumes: Sendable {
     /// Creates a tracker with no declined tasks.
     package init() {}
 
-    /// Handles a changed or removed (`nil`) record; returns its task or array if this node has just
-    /// declined it for a missing volume.
+    /// Handles a changed or removed (`nil`) task record; if this node has just declined the task
+    /// for a missing volume, returns the ID of the task or of its array.
     package mutating func observe(_ task: TaskID, _ record: TaskRecord?, on node: NodeID) -> TaskID?
     {
         guard let record, record.outcome == nil else {
@@ -42,14 +43,15 @@ package struct MissingVolumes: Sendable {
             && Self.anyPeerMayHave(volumesOf: record, membership)
     }
 
-    /// The queued tasks that this node declined, oldest first.
+    /// The queued tasks that this node declined for a missing volume, oldest first.
     ///
-    /// It may claim them again once all peers have declined them too.
+    /// This node may claim such a task again once all peers have declined it too.
     package func waiting(in table: TaskTable) -> [TaskID] {
         records.keys.filter { table.record($0)?.state == .queued }.sorted()
     }
 
-    /// The queued tasks that this node declined, as pseudo file names to gossip as missing.
+    /// A pseudo file name for each queued task that this node declined for a missing volume; the
+    /// names are gossiped in the node's list of missing files.
     package func announcements(in table: TaskTable) -> [String] {
         waiting(in: table).filter { records[$0] == $0 }.prefix(NodeReport.missingFilesMax)
             .map(Self.name)

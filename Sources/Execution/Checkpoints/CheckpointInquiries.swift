@@ -34,8 +34,10 @@ package struct CheckpointInquiries: Sendable {
         wait = timing.inquiryWait
     }
 
-    /// Asks `peers`, the reachable ones among `others`, for the task's checkpoints; the inquiry
-    /// ends with a `resume` command to `ContainerSupervisor`.
+    /// Asks `peers` for the task's checkpoints, and finally sends `resume` to
+    /// `ContainerSupervisor`.
+    ///
+    /// `others` lists all other nodes, and `peers` only the reachable ones.
     mutating func start(
         _ number: UInt64, for claim: ContainerID, peers: [NodeID], among others: [NodeID],
         at now: Instant

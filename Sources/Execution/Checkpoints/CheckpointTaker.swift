@@ -5,9 +5,10 @@ import Table
 
 /// Takes the checkpoints of this node's attempts, and records them in the table.
 ///
-/// A periodic one is recorded only once a second node has it, so losing this node leaves a usable
-/// checkpoint. A final one is recorded at once, and `AttemptEndings` waits for its copy. With
-/// `--nodes`, rank 0 uses `CheckpointRounds`, and other ranks take only their final part.
+/// A periodic checkpoint is recorded only once a second node has it, so that it survives the loss
+/// of this node. A final checkpoint is recorded at once, and `AttemptEndings` waits for its copy.
+/// With `--nodes`, rank 0 uses `CheckpointRounds`; for other ranks, this type stores only their
+/// part of the final checkpoint.
 package struct CheckpointTaker: Sendable {
     /// The node state that `CheckpointTaker` reads for one attempt.
     struct Context {
@@ -193,9 +194,10 @@ package struct CheckpointTaker: Sendable {
         _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
     ) -> [Action] {
         guard let attempt = attempts[id] else { return [] }
-        // The store compares the folder with `previous` to detect changes. Omit `previous` if it is
-        // damaged, or if a newer checkpoint is pending, which would make "unchanged" ambiguous.
-        // Rank 0 sends it even with one pending, since checkpoint rounds need it.
+        // The store detects changes by comparing the folder with `previous`, the last recorded
+        // checkpoint. Omit it if it is damaged, or if a newer checkpoint is pending: "unchanged"
+        // could then refer to either. Rank 0 passes it despite a pending checkpoint, since
+        // checkpoint rounds need it.
         let isClear = attempt.pending == nil || attempt.role == .rankZero
         let previous = isClear ? attempt.recorded?.tree.digest : nil
         var request = CheckpointRequest(
@@ -206,7 +208,8 @@ package struct CheckpointTaker: Sendable {
         return [.store(.storeCheckpoint(id, request))]
     }
 
-    /// Makes a newly stored checkpoint the pending (unrecorded) one, releasing the one it replaces.
+    /// Makes a newly stored checkpoint `pending`, to be recorded later, and releases the previous
+    /// pending checkpoint.
     private mutating func take(_ result: CheckpointResult, of id: ContainerID, _ context: Context)
         -> [Action]
     {
@@ -278,9 +281,10 @@ package struct CheckpointTaker: Sendable {
         return (attempts[id]?.role == .otherRank ? [] : [write]) + [.warning(about: id.task, text)]
     }
 
-    /// A sequence number above all that the attempt has used.
+    /// A checkpoint sequence number higher than any that the attempt has used.
     ///
-    /// It comes from the machine's clock, since a crash may lose a number that peers have seen.
+    /// It is based on the machine's clock, since after a crash this node may have forgotten a
+    /// number that peers have seen.
     private func nextSequence(of id: ContainerID, _ context: Context) -> UInt64 {
         let known = context.register.lastSequence(of: id.token) ?? 0
         let milliseconds = UInt64(clamping: context.now.nanoseconds / 1_000_000)

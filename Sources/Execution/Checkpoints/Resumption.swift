@@ -12,7 +12,7 @@ struct Resumption: Sendable {
         candidates = record.checkpoints
         let newest = candidates.first == claim.spec.checkpoint?.start ? nil : candidates.first
         guard !hearing.unheard.isEmpty else { return }
-        // The attempt count omits preempted attempts, so any silent peer may have run one.
+        // Preempted attempts are not counted, so any peer that did not reply may have run the task.
         if claim.spec.isPreemptible && !hearing.isComplete
             || Resumption.mayLack(after: newest, claim, record, hearing.unheard)
         {
@@ -43,7 +43,7 @@ struct Resumption: Sendable {
         // Skip attempts whose rows already record their final checkpoint.
         let open = rows.filter { $0.outputs.checkpoint == nil && $0.phase <= .lost }
         if open.contains(where: { unheard.contains($0.node) }) { return true }
-        // Otherwise only an attempt that is missing from the table can have a newer checkpoint.
+        // Now only an attempt that is missing from the table can have a newer checkpoint.
         let first = newest == nil ? 1 : rows.first { $0.token == newest?.token }?.count.used
         guard let first, claim.id.token.generation == newest?.token.generation ?? 1 else {
             return true
@@ -55,8 +55,9 @@ struct Resumption: Sendable {
 }
 
 extension Claim {
-    /// Whether the lock's count proves that the task has never run.
+    /// Whether the lock's attempt count proves that the task has never run.
     ///
-    /// A preempted attempt is not counted, and a new generation of the lock may have lost the count.
+    /// It proves nothing for a preemptible task, since preempted attempts are not counted, nor
+    /// after a forced quorum, which may have lost the count.
     var isFirstRun: Bool { count.used <= 1 && !spec.isPreemptible && id.token.generation == 1 }
 }

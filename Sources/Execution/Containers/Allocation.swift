@@ -49,7 +49,8 @@ package struct Allocation: Sendable {
     package let pressureReports: Int
     /// The container's lifecycle stage.
     package var phase: Phase
-    /// Whether the runner was asked to create the container; until then it waits for its image.
+    /// Whether the runner was asked to create the container; until then, the claim is being
+    /// prepared.
     var isCreateRequested = false
     /// Whether the container exists; it is started once the attempt's row is on disk.
     package var isCreated = false
@@ -158,8 +159,9 @@ package struct Allocation: Sendable {
 
     /// Whether the program had exited before the node decided to stop it.
     ///
-    /// A frozen daemon may see the exit late. The decision's time is converted only now, since the
-    /// wall clock may have been changed. The 1 s margin covers imprecise file times.
+    /// A frozen daemon may see the exit late. `endDecided` is converted to wall-clock time only
+    /// here, since the clock may have been set in the meantime. The 1 s margin covers the imprecise
+    /// file timestamp that gives the exit time.
     func exitedBeforeDecision(by clock: WallClock) -> Bool {
         guard let ended, let endDecided, !outlastsExit else { return false }
         return clock.time(at: endDecided) - ended > .seconds(1)
@@ -194,14 +196,15 @@ extension Allocation {
         (usage, gpus) = (container.usage, GPUMeter(container.devices))
         ended = container.ended
         if !row.phase.isTerminal { note = row.reason.text }
-        // The restart closed stdin; the program sees EOF, and may succeed on partial input.
+        // Record that the daemon's restart closed stdin: the program sees EOF, and may succeed on
+        // partial input.
         if case let closed = AttemptFact.inputClosed.rawValue, spec.options.hasInput,
             spec.options.terminal == nil, !AttemptFact.inputClosed.isSaid(by: note)
         {
             note = note.isEmpty ? closed : "\(note); \(closed)"
         }
-        // If the lease ended while the daemon was down, another node may hold the claim by now. But
-        // an exit not caused by SIGKILL, the guard's signal, is still a valid result.
+        // If the lease ended while the daemon was down, another node may hold the claim by now. The
+        // exit is still a valid result, unless it was by SIGKILL, which the guard sends.
         var hasOwnExit = false
         if case .exited(let status) = container.state { hasOwnExit = status.code != 137 }
         let isForfeited = isLeaseBound && !hasOwnExit && !context.isLeaseHeld

@@ -4,10 +4,10 @@ import Messaging
 import Model
 import Table
 
-/// Takes each attempt from its program's exit to its close or release.
+/// Handles each attempt from its program's exit until its task is closed or its claim released.
 ///
 /// In order: take the final checkpoint, store the outputs, write the terminal row, copy all that to
-/// a second node, notify the lock. Each wait is bounded, and losing the lease cancels none.
+/// a second node, notify the lock. Each wait is bounded, and continues even if the lease is lost.
 struct AttemptEndings: Sendable {
     private enum Step: Sendable {
         /// The outputs are being stored; carries the attempt's last checkpoint, if known.
@@ -121,8 +121,8 @@ struct AttemptEndings: Sendable {
         }
         guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         outputs.checkpoint = checkpoint
-        // Strip the warning about inputs from the note: `outputs` has it too, and the row cannot
-        // fit both.
+        // Remove the warning about inputs from the attempt's note: `outputs` already holds it, and
+        // the attempt row has no room for it twice.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
         }
@@ -145,7 +145,8 @@ struct AttemptEndings: Sendable {
         return [.warning(about: id.task, text)] + stored(id, outputs, context)
     }
 
-    /// The wait for one tree's copy is over, with or without success.
+    /// Ends an attempt's wait for one tree to be copied to a peer, whether or not the copy
+    /// succeeded.
     mutating func copied(_ tree: BlobDigest, of id: ContainerID) -> [Action] {
         guard case .copying(var trees, let settlement) = steps[id] else { return [] }
         trees.remove(tree)
@@ -153,13 +154,14 @@ struct AttemptEndings: Sendable {
         return trees.isEmpty ? endCopyWait(id) : []
     }
 
-    /// Closes the task or releases its claim while its outputs are still being copied to peers.
+    /// Stops waiting for an attempt's outputs to reach peers, and closes the task or releases its
+    /// claim.
     mutating func endCopyWait(_ id: ContainerID) -> [Action] {
         guard case .copying(_, let settlement) = steps[id] else { return [] }
         return settle(id, settlement)
     }
 
-    /// Handles the loss of the claim; `nil` unless the attempt is storing or copying.
+    /// Handles the loss of an attempt's claim; `nil` unless its outputs are being stored or copied.
     mutating func forfeit(_ id: ContainerID, _ table: TaskTable) -> [Action]? {
         guard steps[id] != nil else { return nil }
         unclaimed.insert(id)
@@ -201,8 +203,8 @@ struct AttemptEndings: Sendable {
                 .supervisor(.removeOnceStored(id))
             // Keep the container until the row is on disk, so a restart finds the outputs.
             case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
-            // Remove the container now: if the kill's cause was not recorded, a restarted daemon
-            // would mistake it for a normal exit, or even a success.
+            // Remove the killed container now: if the cause was not recorded, a restarted daemon
+            // would mistake the kill for a normal exit, or even a success.
             case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut, .preempted,
                 .ranksEnded, .orphaned, .abandoned:
                 .container(id, .remove)
@@ -244,8 +246,8 @@ extension Allocation {
     /// Whether the attempt's files are stored even if the lease ends or the guard or conmon dies.
     var keepsFilesIfLost: Bool { phase == .running && filesToKeep != nil && !survivesLoss }
 
-    /// The files to store; `nil` if the task restarts on another node, so the restart is not
-    /// delayed.
+    /// The files to store; `nil` if the task is handed to another node, since storing would delay
+    /// its restart.
     ///
     /// A task with checkpoints always stores its files, since a resumed attempt does not rewrite
     /// them.
@@ -255,7 +257,8 @@ extension Allocation {
 }
 
 extension AttemptRow {
-    /// A copy of this row marked as storing outputs; `nil` if already marked, or terminal.
+    /// A copy of this row with `exit` set, which marks the attempt as storing its outputs; `nil` if
+    /// the row is already marked or is terminal.
     fileprivate func marking(_ exit: ExitStatus) -> AttemptRow? {
         guard !phase.isTerminal, !isStoringOutputs else { return nil }
         var row = self

@@ -72,8 +72,8 @@ package enum AttemptReason {
         OutcomeReason.Cause.outOfMemory("\(detail); reserve memory with --memory").text
     }
 
-    /// Appends a note to a reason; a failure without a reason gets its exit code first, so that the
-    /// note is not mistaken for the cause.
+    /// Appends a note to a reason; if a failed attempt has no reason, its exit code is put first,
+    /// so that the note is not mistaken for the cause.
     static func joining(_ reason: String, note: String, exit: ExitStatus?) -> String {
         guard !note.isEmpty else { return reason }
         var cause = reason

@@ -55,7 +55,8 @@ struct AttemptReport {
         // Exit code 0 means that the program finished before any kill.
         case _ where exit.code == 0 && reason.isEmpty:
             ended(.success, as: .complete, exit: exit, reason: "")
-        // Restart as after a node loss; the row records how much memory the task used.
+        // The task was killed to free memory, so restart it as after a node loss. The row records
+        // how much it used.
         case .displaced:
             ended(.loss, as: .failed, exit: exit, reason: AttemptReason.displaced)
         case .filledDisk:
@@ -67,7 +68,7 @@ struct AttemptReport {
         }
     }
 
-    /// The ending for a container that vanished; a `nil` reason means that the lease ended.
+    /// The `Ending` of an attempt whose container vanished; `reason` is `nil` if the lease ended.
     func vanished(reason: String?) -> Ending {
         if allocation.phase == .creating, let ending = endingByRanks(nil) { return ending }
         // The runner can't tell why the guard exited, so check whether its deadline has passed.
@@ -90,19 +91,21 @@ struct AttemptReport {
         }
     }
 
-    /// The program never started: the claim is released, and does not count as an attempt.
+    /// The `Ending` for a program that never started: the claim is released, and does not count as
+    /// an attempt.
     func neverRan(reason: String, backoff: Duration) -> Ending {
         Ending(
             row: row(.lost, hasRun: false, reason: reason),
             settlement: release(after: nil, backoff: backoff))
     }
 
-    /// The program can never start: the task fails, whatever its restart policy.
+    /// The `Ending` for a program that can never start: the task fails, whatever its restart
+    /// policy.
     func cannotRun(reason: String) -> Ending {
         close(.failed, exit: ExitStatus(code: 125), reason: reason)
     }
 
-    /// The program can't start, because it would lack some of its parents' outputs.
+    /// The `Ending` for a program that can't start because outputs of its parents are missing.
     func lacks(_ failure: ParentOutputs.Failure) -> Ending {
         switch failure {
         case .unknown(let cause):
@@ -113,7 +116,8 @@ struct AttemptReport {
 
     // MARK: Endings
 
-    /// The ending for a preempted attempt, which is not counted, whatever its exit code.
+    /// The `Ending` of a preempted attempt; whatever its exit code, it does not count as an
+    /// attempt.
     private func preempted(for task: TaskID) -> Ending {
         guard allocation.started != nil else {
             return neverRan(reason: AttemptReason.gaveWay(to: task), backoff: .zero)
@@ -133,7 +137,8 @@ struct AttemptReport {
         return ended(.failure, as: .failed, exit: exit, reason: reason)
     }
 
-    /// Releases the claim if the task restarts after `end`; otherwise closes the task as `kind`.
+    /// The attempt's `Ending`: it releases the claim if the task restarts after `end`, and
+    /// otherwise closes the task with the outcome `kind`.
     func ended(
         _ end: AttemptEnd, as kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String
     ) -> Ending {

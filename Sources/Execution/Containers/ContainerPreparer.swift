@@ -170,18 +170,20 @@ struct ContainerPreparer: Sendable {
 
     // MARK: Waits and devices
 
-    /// Handles an arrived image or tree; returns the claims now ready, and new requests.
+    /// Handles the arrival of an image or tree; returns the claims that are now ready, and requests
+    /// for data that is still missing.
     mutating func arrived(_ root: BlobRoot, _ stored: TreeRetention)
         -> (ready: [ContainerID], requests: [Action])
     {
         waits.arrived(root, stored)
     }
 
-    /// An image or a tree can't be fetched; ends the waits for it, and returns their claims.
+    /// Ends the waits for an image or tree that can't be fetched, and returns the claims that
+    /// waited.
     mutating func failed(_ root: BlobRoot) -> [ContainerID] { waits.failed(root) }
 
-    /// Updates the node's devices, and stops the containers in `users` from waiting for their
-    /// inputs; returns those that were waiting.
+    /// Updates the node's devices, and cancels the input waits of `users`, the containers that need
+    /// devices; returns the containers whose waits were canceled.
     mutating func devicesChanged(_ offer: DeviceOffer, users: [ContainerID]) -> [ContainerID] {
         devices.replace(with: offer)
         return users.filter { waits.remove($0) }
@@ -199,13 +201,14 @@ struct ContainerPreparer: Sendable {
         room.admit(allocation.id)
     }
 
-    /// Forgets an ended claim; `keepsDevices` is for a container that may still appear.
+    /// Forgets an ended claim; pass `keepsDevices` if its container may still be created, so that
+    /// its devices stay reserved.
     mutating func forget(_ id: ContainerID, keepsDevices: Bool = false) {
         room.forget(id)
         if !keepsDevices { devices.release(id) }
     }
 
-    /// Requests a claim's missing image and trees, or else creates its container.
+    /// Requests a claim's missing image and trees; if none is missing, creates its container.
     mutating func fetch(for allocation: inout Allocation, _ context: ExecutionContext)
         -> [Action]
     {
@@ -235,7 +238,8 @@ struct ContainerPreparer: Sendable {
 }
 
 extension Allocation {
-    /// The container could not be made here: releases the claim, and lets other nodes go first.
+    /// Releases a claim whose container could not be created here, and lets other nodes claim
+    /// first.
     mutating func giveUp(
         _ reason: String, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {

@@ -7,13 +7,13 @@ import Table
 struct ContainerReaper: Sendable {
     private var exited: [TaskID: [ContainerID]] = [:]
 
-    /// Queues a container for removal after its last row was written to the table.
+    /// Queues a container for removal; call it once the attempt's final row is in the table.
     mutating func add(_ id: ContainerID, _ table: TaskTable) -> [Action] {
         exited[id.task, default: []].append(id)
         return reap(id.task, table)
     }
 
-    /// Removes a task's exited containers, unless a write of the task is still outstanding.
+    /// Removes a task's exited containers, unless its record is still being written to disk.
     mutating func reap(_ task: TaskID, _ table: TaskTable) -> [Action] {
         guard let containers = exited[task], !table.isStoring(task) else { return [] }
         exited[task] = nil

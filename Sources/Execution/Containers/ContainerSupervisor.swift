@@ -11,14 +11,16 @@ package import Table
 package struct ContainerSupervisor: Sendable {
     /// The timeout for creating a container, including queueing and unpacking its image.
     static let creationTimeMax: Duration = .seconds(600)
-    /// How long stopping a task waits for a container that is still being created.
+    /// When a task is stopped during its container's creation, how long to wait for the creation to
+    /// end.
     static let abortTimeMax: Duration = .seconds(10)
 
     private let mutation: NodeMutation?
     private(set) var allocations: [ContainerID: Allocation] = [:]
-    /// Allocations that were given up during creation.
+    /// Allocations that were given up while their containers were being created.
     ///
-    /// They keep their resources until the runner answers, so that nothing is claimed in their place.
+    /// They keep their resources until the runner answers, so that nothing is claimed in their
+    /// place.
     private var stuck: [ContainerID: Allocation] = [:]
     private var pauses: PauseKeeper
     private var inherited: InheritedContainers
@@ -133,7 +135,8 @@ package struct ContainerSupervisor: Sendable {
         preparer.failed(.image(image))
     }
 
-    /// Updates the devices; stops device-using claims from waiting for inputs, and returns them.
+    /// Updates the offered devices, and returns the claims that need devices and still await their
+    /// inputs or roster; their waits for inputs are canceled.
     package mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
         preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
             + claims {
@@ -173,7 +176,8 @@ package struct ContainerSupervisor: Sendable {
     /// Deletes exited containers' layers after a write of the task table failed.
     package func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
 
-    /// Records that a claim carried over to a new session; one already given up will be released.
+    /// Records that a claim carried over to a new session; if this node has already given the claim
+    /// up, it will be released.
     package mutating func claimKept(_ id: ContainerID) {
         endings.claimKept(id)
         if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
@@ -248,8 +252,8 @@ package struct ContainerSupervisor: Sendable {
 
     /// Starts a created container once the write of its attempt row has succeeded or failed.
     ///
-    /// Without the row, a restarted daemon would treat the container as an orphan, and the task
-    /// would run twice.
+    /// It waits because a restarted daemon treats a container without a row as an orphan, and the
+    /// task would then run twice.
     private mutating func startIfReady(
         _ task: TaskID, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
@@ -333,8 +337,8 @@ package struct ContainerSupervisor: Sendable {
             let reason = AttemptReason.endedBeforeCreation
             return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
         }
-        // Kill now if the container exists, is forfeited or may be unpacking inputs. Otherwise the
-        // handler of `.created` kills it.
+        // Kill now if the claim is forfeited, or if the container exists or may be unpacking
+        // inputs. Otherwise the handler of `.created` kills it.
         let killsNow = allocation.isCreated || cause == .forfeited || allocation.spec.files != nil
         return killsNow ? allocation.id.kill(because: cause) : []
     }
@@ -351,10 +355,10 @@ package struct ContainerSupervisor: Sendable {
         return [.reconsider(id.task)]
     }
 
-    /// Handles a creation timeout, as when a network volume hangs.
+    /// Handles a timeout in creating a container, as when a network volume hangs.
     ///
-    /// Nothing has run, and a container that appears late is killed. It keeps its resources until
-    /// then, so a node that can't create any container fills up and stops claiming.
+    /// The program has not run, and the container is killed if it appears later. Its resources stay
+    /// reserved until then, so a node that can't create any container fills up and stops claiming.
     private mutating func creationOverdue(
         _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
@@ -372,7 +376,7 @@ package struct ContainerSupervisor: Sendable {
             reason = AttemptReason.creationTimedOut(after: allocation.creationTimeMax)
             actions.append(.warning(about: id.task, reason))
         }
-        // This task's image or volume may be why creation hung, so keep claiming other tasks.
+        // Keep claiming other tasks: the hang may be specific to this task's image or volume.
         return actions + vanished(allocation, reason, pausesNode: false, context, table, membership)
     }
 
@@ -436,7 +440,7 @@ package struct ContainerSupervisor: Sendable {
         return [.reconsider(id.task), .yielded(id.task, until: end)]
     }
 
-    /// Makes sure that nothing is left of a container without a live allocation.
+    /// Handles an event for a container that has no live allocation, by killing or removing it.
     private mutating func cleanUp(_ id: ContainerID, after event: ContainerEvent) -> [Action] {
         switch event {
         case .created, .started: return id.kill(because: .forfeited)

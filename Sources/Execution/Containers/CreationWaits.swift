@@ -18,7 +18,8 @@ struct CreationWaits: Sendable {
     private var waiting: [BlobRoot: Set<ContainerID>] = [:]
     private var waits: [ContainerID: Wait] = [:]
 
-    /// Starts a container's wait; returns the first requests, or none when it lacks nothing.
+    /// Starts a container's wait for its image and trees; returns the first fetch requests, or none
+    /// if nothing is missing.
     mutating func add(_ id: ContainerID, for spec: TaskSpec, _ stored: TreeRetention) -> [Action] {
         let trees = spec.inputTrees
         var wait = Wait(trees: trees, unasked: trees[...])
@@ -45,7 +46,8 @@ struct CreationWaits: Sendable {
         return true
     }
 
-    /// Handles an arrived image or tree; returns the containers now ready, and new requests.
+    /// Handles the arrival of an image or tree; returns the containers that are now ready, and the
+    /// next fetch requests.
     mutating func arrived(
         _ root: BlobRoot, _ stored: TreeRetention
     ) -> (ready: [ContainerID], requests: [Action]) {
@@ -71,9 +73,10 @@ struct CreationWaits: Sendable {
         return containers
     }
 
-    /// Requests the next missing trees.
+    /// Requests the next trees that a container lacks.
     ///
-    /// Stored trees are skipped, since their requests would be answered at once and recurse.
+    /// Trees that are already stored are skipped: their requests would be answered at once, and
+    /// call this method recursively.
     private mutating func ask(_ id: ContainerID, _ wait: Wait, _ stored: TreeRetention) -> [Action]
     {
         var (wait, requests): (Wait, [Action]) = (wait, [])

@@ -15,7 +15,7 @@ package struct DevicePool: Sendable {
     /// The devices in use by programs outside Magpie.
     private var busy: Set<Device> = []
 
-    /// Starts with the devices of all containers that may still have processes.
+    /// Creates the pool, reserving the devices of adopted containers that may still have processes.
     init(_ devices: [Device], inheriting containers: [AdoptedContainer], mutation: NodeMutation?) {
         offered = Set(devices)
         for container in containers where !mutation.isOn(.forgetsInheritedDevices) {
@@ -68,7 +68,8 @@ package struct DevicePool: Sendable {
     /// Frees the devices of a container that has exited or will never start.
     mutating func release(_ id: ContainerID) {
         guard let devices = held.removeValue(forKey: id) else { return }
-        // Skip devices that are still held, as by an adopted container with an unreadable record.
+        // Don't free a device that another container also holds, as an adopted container with an
+        // unreadable record may.
         let taken = Set(held.values.joined())
         free += devices.filter { offered.contains($0) && !taken.contains($0) }
     }

@@ -10,7 +10,7 @@ package struct ExecutionContext {
     let isLeaseHeld: Bool
     /// Whether the node has no lease, and most of the lock's voters are unreachable.
     let isQuorumLost: Bool
-    /// The latest deadline given to the guard, when it kills containers that need the lease.
+    /// The guard's current deadline, at which it kills the containers that need the lease.
     let guardDeadline: Instant?
     /// How many load (pressure) reports the machine has sent; see `Stealer.release`.
     let pressureReports: Int

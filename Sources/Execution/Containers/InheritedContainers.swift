@@ -31,8 +31,8 @@ struct InheritedContainers: Sendable {
         switch container.state {
         case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause:
             orphans.insert(id)
-            // Record the cause: a later daemon may have the attempt's row, and would otherwise
-            // report the kill as the program's exit.
+            // Record why the container is killed. Otherwise a restarted daemon that knows the
+            // attempt would report the kill as the program's own exit.
             return id.kill(because: .forfeited)
         case .exited, .failed, .vanished, .declined:
             return [.container(id, .remove)]

@@ -20,7 +20,8 @@ struct InputWaits: Sendable {
 
     /// A lower bound on how long earlier attempts have lacked their inputs.
     ///
-    /// The sum of their backoffs caps it, since the task may have run unseen in between.
+    /// It is at most the sum of their backoffs, since the task may have run in between without this
+    /// node's knowledge.
     func timeWaited(before id: ContainerID, _ table: TaskTable, at now: Instant) -> Duration {
         min(
             now - (since[id.task] ?? now),

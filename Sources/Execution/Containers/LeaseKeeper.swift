@@ -16,8 +16,8 @@ package struct LeaseKeeper: Sendable {
     package private(set) var guardDeadline: Instant?
     /// A deadline that the guard has not been given yet.
     private var pendingDeadline: Instant?
-    /// Whether this node's attempts may still run on another machine, from a copy of its data
-    /// directory; true until this process opens its own session.
+    /// Whether a copy of this data directory may still be running this node's attempts on another
+    /// machine; cleared once this process opens its own session.
     private var mayRunElsewhere: Bool
 
     init(node: NodeID, mayRunElsewhere: Bool) {
@@ -32,9 +32,9 @@ package struct LeaseKeeper: Sendable {
 
     /// Requests a lock session if one is needed, unless a container without a lease may still run.
     ///
-    /// The new session takes over all claims not yet given up, and those whose attempts ended here,
-    /// even before a restart. Otherwise a lock that missed an attempt's outcome would rerun the
-    /// task or mark it lost.
+    /// The new session takes over every claim that is not yet given up. It also takes over the
+    /// claims of attempts that ended here, even before a restart: if the lock missed their outcome,
+    /// it would otherwise rerun the tasks or mark them lost.
     package mutating func openSessionIfSafe(
         _ supervisor: ContainerSupervisor, _ table: TaskTable
     ) -> [Action] {
@@ -51,15 +51,17 @@ package struct LeaseKeeper: Sendable {
         return [.lock(.openSession(keeping: kept.map { ($0.task, $0.token) }))]
     }
 
-    /// Notes an open session, which proves that no duplicate of this node runs its attempts.
+    /// Records that a session opened, which proves that no duplicate of this node runs its
+    /// attempts.
     ///
-    /// - Returns: `true` the first time; `lostAttempt` may then find more attempts.
+    /// - Returns: Whether that was in doubt until now; `lostAttempt` may then find more attempts.
     package mutating func sessionOpened() -> Bool {
         defer { mayRunElsewhere = false }
         return mayRunElsewhere
     }
 
-    /// Extends the lease to `deadline`; the guard is updated as soon as that is safe.
+    /// Extends the lease to `deadline`, and passes that to the guard as soon as it is safe to do
+    /// so.
     package mutating func leaseExtended(until deadline: Instant, _ supervisor: ContainerSupervisor)
         -> [Action]
     {
@@ -69,7 +71,8 @@ package struct LeaseKeeper: Sendable {
 
     /// Shortens the lease, and has the guard confirm the new deadline.
     ///
-    /// If the guard can't be updated yet, the leader asks again.
+    /// If the guard can't be updated yet, nothing is confirmed, and the lock's leader repeats its
+    /// request.
     package mutating func leaseShortened(
         _ limit: LeaseLimit, until deadline: Instant, _ supervisor: ContainerSupervisor
     ) -> [Action] {
@@ -100,9 +103,9 @@ package struct LeaseKeeper: Sendable {
 
     /// Whether the node has a new session and an up-to-date guard, and so may claim tasks.
     ///
-    /// With an earlier process's session, the lock could grant again a claim that the disk lost,
-    /// giving two runs one token. And no container can be created before the guard has the lease's
-    /// deadline.
+    /// An earlier daemon's session is unsafe: if the disk lost a claim, the lock could grant it
+    /// again, and two runs would share a fencing token. The guard must know the lease's deadline
+    /// before any container is created.
     package var allowsClaims: Bool { !needsSession && pendingDeadline == nil }
 
     /// The row that marks this node's attempt as lost, for a task that is not in fact running here.

@@ -32,7 +32,8 @@ package struct ParentOutputs {
                 imported.ancestors = parent.spec.dependencies.filter { $0.upload != nil }.map(
                     \.parent)
             }
-            // Slurm jobs always inherit a parent's file deletions: they expect one shared folder.
+            // A Slurm job always inherits a parent job's file deletions, since jobs expect to share
+            // one folder.
             if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {
                 imported.deletions = ImportedDeletions(patterns: parent.spec.files?.downloads ?? [])
                 imported.deletions?.isSubmitter = spec.submittingTask == parent.id
@@ -58,8 +59,8 @@ package struct ParentOutputs {
         }
     }
 
-    /// The output trees that a task imports from its parents, skipping parents that are arrays,
-    /// whose outputs are spread over many nodes.
+    /// The output trees that a task imports from its parents; arrays are skipped, since their
+    /// outputs are spread over many nodes.
     package static func ofSingleTasks(for spec: TaskSpec, _ table: TaskTable) -> [FileTree] {
         spec.dependencies.filter { $0.upload != nil }.compactMap {
             table.record($0.parent)?.outcome?.reason.outputs.files
@@ -68,7 +69,7 @@ package struct ParentOutputs {
 
     /// Whether this node knows an ended parent's outputs: for an array, every chunk's result.
     ///
-    /// An array's close may arrive before its summary and its pages.
+    /// A node may learn that an array has ended before it has the array's summary and result pages.
     package static func areKnown(of parent: TaskRecord, _ table: TaskTable) -> Bool {
         guard let array = parent.spec.array else { return table.hasRankResults(of: parent) }
         return ChunkResults(of: parent.id, table).count >= array.chunkCount
@@ -100,7 +101,8 @@ package struct ParentOutputs {
         return parts
     }
 
-    /// The output files of an array of which the parent task is a retry; throws if any are missing.
+    /// The output files of `earlier`, an array that the parent task retries; throws if any are
+    /// missing.
     private mutating func files(
         of earlier: RetriedArray, _ table: TaskTable, for imported: inout ImportedFiles
     ) throws(Failure) -> [ChunkFiles] {
@@ -143,7 +145,8 @@ package struct ParentOutputs {
         return (chunks, completeCount)
     }
 
-    /// A parent's newest checkpoint, if it overlaps the path; adds to `unpackTime`.
+    /// A parent's newest checkpoint, if one of its folders overlaps `path`; adds the time for
+    /// unpacking it to `unpackTime`.
     private mutating func take(checkpointOf parent: TaskRecord, for path: String)
         -> ImportedCheckpoint?
     {

@@ -49,7 +49,8 @@ struct PauseKeeper: Sendable {
         return [.container(id, .resume)]
     }
 
-    /// Kills a container after its grace period, or waits if a pause used part of that.
+    /// Kills a container whose grace period has ended, or waits longer if it was paused during that
+    /// period.
     func graceEnded(_ allocation: Allocation, _ context: ExecutionContext) -> [Action] {
         guard allocation.isOwedGrace(at: context.wallTime), !context.isPoweringOff else {
             return [.container(allocation.id, .kill)]

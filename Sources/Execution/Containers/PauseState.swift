@@ -12,7 +12,7 @@ package struct PauseState: Sendable {
     private(set) var isResuming = false
     /// When the container was last thawed.
     private var resumed: WallTime?
-    /// When a user's terminating signal last arrived; a frozen program gets it at the thaw.
+    /// When a user last sent a terminating signal; a frozen program receives it when it is thawed.
     private var interrupted: WallTime?
     private var isInterruptPending = false
     /// The signals that count as terminating: SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM.
@@ -42,7 +42,7 @@ package struct PauseState: Sendable {
         (interrupted, isInterruptPending) = (now, since != nil)
     }
 
-    /// Whether a program's exit at `time` is attributed to a user's signal rather than to a pause.
+    /// Whether a user's signal, rather than a pause, is blamed for a program's exit at `time`.
     package func wasInterrupted(before time: WallTime?) -> Bool {
         guard let interrupted else { return false }
         return time.map { $0 - interrupted < Self.aftermath } ?? true
@@ -65,7 +65,8 @@ extension Allocation {
             && !pause.wasInterrupted(before: end)
     }
 
-    /// Whether a pause has used up part of the stopping program's grace period.
+    /// Whether a program that is being stopped was paused during its grace period, and is owed more
+    /// time.
     func isOwedGrace(at now: WallTime) -> Bool {
         ([.drained, .ranksEnded, .timedOut].contains(endCause) || endCause?.preemptor != nil)
             && pause.wasPaused(within: spec.grace, of: now)

@@ -3,7 +3,7 @@ package import Table
 
 /// Tracks preemptible containers, and the claims that wait for their victims to end.
 struct RoomWaits: Sendable {
-    /// How long a task waits for its victims beyond their grace periods.
+    /// How long a preemptor waits for its victims to exit, in addition to their grace periods.
     static let margin: Duration = .seconds(60)
 
     /// The live containers of preemptible tasks.
@@ -13,7 +13,7 @@ struct RoomWaits: Sendable {
     /// Registers a preemptible container.
     mutating func admit(_ id: ContainerID) { stoppable.insert(id) }
 
-    /// Stops those of a claim's victims that are still alive, and starts its wait.
+    /// Stops a claim's victims that are still alive, and makes the claim wait until they exit.
     mutating func begin(_ claim: Claim, grace: Duration, at now: Instant) -> [Action] {
         waits[claim.id] = claim.preemptions.map(\.victim)
         return claim.preemptions.map { .supervisor(.preempt($0)) } + [

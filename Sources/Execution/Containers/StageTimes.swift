@@ -13,11 +13,12 @@ package enum AttemptStage: String, Hashable, Sendable, CaseIterable {
     case run
 }
 
-/// Measures the stages of this node's attempts, so that each is counted by one node, once.
+/// Measures the stages of this node's own attempts only, so that the cluster counts each stage
+/// once.
 enum StageTimes {
-    /// Reports the queue wait, for a task's first claim only.
+    /// Reports the time spent queued, for a task's first claim only.
     ///
-    /// The wait begins no earlier than the task's start time, or its parents' ends.
+    /// Time before the task's `notBefore`, or before its dependencies were met, does not count.
     static func queued(_ allocation: Allocation, _ table: TaskTable) -> [Action] {
         let task = allocation.id.task
         guard table.record(task)?.latestAttempt == nil, allocation.spec.kind.isQueued,
@@ -37,7 +38,8 @@ enum StageTimes {
         report(.start, of: allocation.id, context.wallTime - allocation.claimed)
     }
 
-    /// Reports the run time, unless the program never started or an earlier daemon saw it end.
+    /// Reports an attempt's run time, unless it never started or its end was already recorded
+    /// before a daemon restart.
     static func ended(
         _ allocation: Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {

@@ -1,10 +1,11 @@
 import Model
 
-/// Paces the replication of log tails to other nodes, so that they survive their own node.
+/// Paces the replication of log tails to other nodes, so that the logs survive the loss of this
+/// node.
 ///
 /// Each log has one excerpt in flight; the next starts at the position that all replicas have
-/// acknowledged. If a program writes faster than the limit, only its newest output is sent. All
-/// logs of a node share one bandwidth limit.
+/// acknowledged. All of a node's logs share one bandwidth limit. If a program writes faster than
+/// that, only its newest output is sent.
 struct LogCopier: Sendable {
     /// The next step for one log.
     enum Step: Equatable {
@@ -46,7 +47,8 @@ struct LogCopier: Sendable {
     static let bytesPerSecond = 1 << 20
     /// How many bytes of output may be sent at once after a quiet time.
     static let burstBytes = 4 << 20
-    /// The minimum pause between sending a log's excerpts; larger ones wait longer, for fairness.
+    /// The minimum pause between two excerpts of a log; the pause after a large excerpt is longer,
+    /// so that logs share the bandwidth fairly.
     static let interval: Duration = .seconds(1)
     /// The maximum pause between a log's excerpts.
     static let pauseMax: Duration = .seconds(10)
@@ -76,7 +78,7 @@ struct LogCopier: Sendable {
         return true
     }
 
-    /// Resumes copying the logs for which it was abandoned, including those of ended programs.
+    /// Resumes abandoned log replication, even for programs that have ended.
     ///
     /// - Returns: The resumed logs; more may be left for the next call.
     mutating func resume(at now: Instant) -> [ContainerID] {

@@ -15,7 +15,7 @@ struct LogRead: Sendable {
     /// The chunk that the attempt belongs to, whose row may be gone.
     var chunk: ChunkID?
 
-    /// The log's owner as named in messages; users do not know the IDs of chunks.
+    /// The log's task or chunk as named in messages, which avoid chunk IDs: users don't know them.
     var subject: String {
         chunk.map { "chunk \($0.number) of array \($0.array)" } ?? "\(container.task)"
     }
@@ -85,7 +85,7 @@ extension LogRead {
     ) {
         let row = record.attempts.last { attempt == nil || $0.token == attempt }
         var (token, holder) = (row?.token, row?.node)
-        // The lock may report a close before the row of its attempt arrives.
+        // The lock may report a task as closed before the closing attempt's row reaches this node.
         if let closing = record.close?.token, closing != token, attempt ?? closing == closing,
             let log = record.outputs(of: closing).log, log != row?.outputs.log
         {

@@ -4,7 +4,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// Reads task logs for clients, wherever they are, and replicates the tails of this node's logs.
+/// Reads task logs from any node for clients, and replicates the tails of this node's logs.
 ///
 /// A log is read on the node that ran the attempt. If that node does not answer or no longer has
 /// it, the stored log is fetched and read here. Failing that, peers are asked for a copy of its
@@ -30,15 +30,17 @@ package struct LogService: Sendable {
 
     /// How many reads may be in flight.
     static let readsMax = 4_096
-    /// How long a peer's answer may take, beyond the wait for output.
+    /// How long a peer's answer may take, in addition to the time that the read waits for output.
     private static let answerWait: Duration = .seconds(3)
     /// How long a client waits for a stored log to arrive; the fetch goes on after that.
     private static let fetchWait: Duration = .seconds(20)
-    /// How many nodes are asked for a log's copy; more than store one, as membership may change.
+    /// How many nodes are asked for a log's copy; this exceeds the number of copies, since the
+    /// membership may have changed.
     private static let copiesAskedMax = 4
     /// How long one read for the copier waits for output.
     private static let copyWait: Duration = .seconds(30)
-    /// The spacing between logs when their replication resumes, since each restart scans all nodes.
+    /// The delay between resuming one log's replication and the next, since resuming scans all
+    /// nodes.
     private static let resumeInterval: Duration = .milliseconds(10)
 
     private let node: NodeID

@@ -1,7 +1,8 @@
 import Model
 import Table
 
-/// Keeps a collected chunk's log until its array is collected, unless it was stored as a tree.
+/// Keeps the logs of collected chunks that were not stored as trees, until their array is
+/// collected.
 ///
 /// Logs beyond `countMax`, or from before a restart, expire by the usual log limits.
 struct UnstoredLogs: Sendable {

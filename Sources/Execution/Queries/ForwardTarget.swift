@@ -10,7 +10,8 @@ package struct ForwardTarget: Sendable {
     /// The node that runs the task; `nil` for this node.
     package let peer: (id: NodeID, name: String, address: PeerAddress)?
 
-    /// Finds a task's attempt for a forwarded connection; `unavailable` means that it may work later.
+    /// Finds the attempt to forward a connection to; after the refusal `unavailable`, a retry may
+    /// succeed.
     package static func of(_ task: TaskID, _ table: TaskTable, _ membership: Membership) -> Result<
         Self, Refusal
     > {

@@ -6,9 +6,10 @@ import Table
 
 /// Coordinates the checkpoints of multi-node tasks, on rank 0's node.
 ///
-/// In a round every rank reads its folder, and then confirms that it has not changed since, so the
-/// parts form a consistent snapshot. Then they are fetched and merged. An ended rank contributes
-/// the part in its row (`Docs/Internals/Decisions/0087`).
+/// In a round every rank reads its checkpoint folder, and then confirms that the folder is
+/// unchanged, so the parts form a consistent snapshot. Rank 0 then fetches and merges the parts.
+/// For an ended rank it uses the part recorded in the rank's attempt row
+/// (`Docs/Internals/Decisions/0087`).
 struct CheckpointRounds: Sendable {
     /// The node state that checkpoint rounds read.
     struct Context {
@@ -29,7 +30,8 @@ struct CheckpointRounds: Sendable {
         /// The ranks that contribute a part of the checkpoint, starting with rank 0.
         let entries: [Roster.Entry]
         let hasLauncher: Bool
-        /// Until when a checkpoint round is repeated if a rank's folder changed while being read.
+        /// The deadline for retrying a checkpoint round in which a rank's folder changed while
+        /// being read.
         let end: Instant
         var step = Step.reading
         var number: UInt64
@@ -65,8 +67,8 @@ struct CheckpointRounds: Sendable {
             rounds[id] = nil
             return [.checkpoints(.stored(id, request, .notStored(CheckpointFailure(.interrupted))))]
         }
-        // Find the ranks' nodes that are too old for checkpoint rounds: exactly release 3. Earlier
-        // releases run no ranks, so a lower feature level can only be stale metadata.
+        // Find the ranks whose nodes are too old for checkpoint rounds. Only `.release3` counts:
+        // even older nodes cannot run ranks, so a lower feature level must be stale metadata.
         let older = roster.entries.dropFirst().filter {
             context.ranks.membership.member($0.node)?.metadata.features == .release3
         }
@@ -118,7 +120,7 @@ struct CheckpointRounds: Sendable {
         }
     }
 
-    /// Fails the rounds that need a tree that no node can supply.
+    /// Fails the checkpoint rounds that need `tree`, because no node can supply it.
     mutating func unavailable(_ tree: BlobDigest, cause: String) -> [Action] {
         let failure = CheckpointFailure(.failed, detail: "a rank's part was not fetched: \(cause)")
         return awaiting(tree).flatMap { finish($0, .notStored(failure)) }
@@ -177,7 +179,7 @@ struct CheckpointRounds: Sendable {
                 let failure = CheckpointFailure(.failed, detail: "rank \(rank) has left no folder")
                 return finish(id, .notStored(failure))
             }
-            // If the rank's final part differs from the one just read, repeat the round.
+            // Repeat the round if the rank's final checkpoint differs from the one this round read.
             guard round.step == .reading || part == round.parts[rank] else {
                 return repeatRound(id, context)
             }

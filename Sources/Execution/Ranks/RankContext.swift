@@ -3,7 +3,7 @@ import Messaging
 package import Model
 package import Table
 
-/// A snapshot of the state that the rank logic reads, with its shared queries.
+/// A snapshot of the node's state for the code that coordinates ranks, with helper queries.
 package struct RankContext {
     /// The task table.
     package let table: TaskTable

@@ -21,7 +21,8 @@ package struct RankDuty: Sendable {
         case create(Roster)
         /// Start the container.
         case start
-        /// End rank 0's attempt with this verdict, either before its start or after its exit.
+        /// End rank 0's attempt with this verdict; its program has either not started or already
+        /// exited.
         case conclude(RankVerdict)
     }
 
@@ -35,11 +36,11 @@ package struct RankDuty: Sendable {
     var verdict: RankVerdict?
     /// Whether the rank fetches its inputs before it waits for a roster.
     ///
-    /// For rank 0 this is true only after a failed start. It can then fall back to an older
-    /// checkpoint, and ties up no other nodes if the inputs are lost.
+    /// Rank 0 does so only if the previous attempt failed to start. Fetching first lets it fall
+    /// back to an older checkpoint, and ties up no other nodes if the inputs are lost.
     var fetchesFirst = true
 
-    /// Creates the state for one attempt; `task` may be unknown to a restarted daemon.
+    /// Creates the state for one attempt; `task` is `nil` if a restarted daemon lacks the record.
     init(serving attempt: FencingToken, of task: TaskRecord?, count: AttemptCount? = nil) {
         self.attempt = attempt
         let count = count ?? task?.row(attempt)?.count
@@ -85,7 +86,8 @@ extension Allocation {
         return [.wakeRanks]
     }
 
-    /// Whether this rank's container exists, but may not start until the other ranks' exist too.
+    /// Whether this rank's container exists, but must wait to start until all ranks have
+    /// containers.
     var awaitsRanks: Bool { isCreated && claim.rank.map { $0.step != .cleared } == true }
 
     /// Whether this is a rank above 0 whose container is created but not yet started.
@@ -97,7 +99,7 @@ extension Allocation {
     /// Whether this is rank 0, whose attempt lasts until the other ranks have ended.
     var outlastsExit: Bool { spec.leadsRanks }
 
-    /// Rank 0's node: the preferred place to copy this rank's checkpoint part to.
+    /// Rank 0's node, which is the preferred destination for the copy of this rank's checkpoint.
     var partCollector: NodeID? {
         spec.owningTask != nil && spec.checkpoint != nil
             ? spec.ranks?.roster?.entries.first?.node : nil
@@ -134,7 +136,7 @@ extension Allocation {
             guard let exit = claim.rank?.exit else {
                 return .goesOn([.supervisor(.end(id, because: .abandoned))])
             }
-            // Clear the end time: the attempt lasted until all ranks had ended.
+            // Clear rank 0's exit time, since the attempt ends only when all ranks have ended.
             ended = nil
             return .goesOn([.containerEnded(id, exit)])
         }
@@ -194,7 +196,8 @@ extension Claim {
 }
 
 extension ContainerSupervisor {
-    /// The ranks whose programs have not ended, and each rank 0 that waits for others; in order.
+    /// The sorted allocations of ranks that have not ended, including any rank 0 that has exited
+    /// but still waits for the other ranks.
     package var liveRanks: [Allocation] {
         claims { $0.claim.rank != nil && $0.phase != .ended }.compactMap { self[$0] }
     }

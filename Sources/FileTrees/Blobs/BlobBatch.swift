@@ -2,7 +2,7 @@ package import Model
 
 /// Several blobs in one request or response body, each as digest, length and bytes.
 ///
-/// A length is four bytes, big-endian. No blob is empty, so 0 means that it could not be read.
+/// A length is four bytes, big-endian. No blob is empty, so length 0 marks an unreadable blob.
 package struct BlobBatch {
     /// A blob's digest and its stored bytes.
     package typealias Blob = (digest: BlobDigest, bytes: [UInt8])
@@ -50,7 +50,8 @@ package struct BlobBatch {
     }
 }
 
-/// A blob with its tree, which a node uses to locate it and to check read access.
+/// The digests of a blob and its tree; a node needs the tree to locate the blob and to check read
+/// access.
 package struct TreeBlob: Hashable, Sendable {
     /// The digests of the tree's root and of the blob.
     package let tree, digest: BlobDigest
@@ -80,6 +81,7 @@ package struct TreeBlob: Hashable, Sendable {
 }
 
 extension BlobDigest {
-    /// The digest's first 64 bits, a table key that takes a tenth of the memory.
+    /// The digest's first 64 bits, for use as a hash table key; it needs a tenth of the digest's
+    /// memory.
     package var key: UInt64 { bytes.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) } }
 }

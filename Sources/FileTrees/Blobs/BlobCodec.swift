@@ -38,7 +38,8 @@ final class BlobCodec {
         return content[...]
     }
 
-    /// Whether samples of large content compress well; avoids compressing media and archives.
+    /// Whether the content is worth compressing; large content is sampled, to skip media and
+    /// archives.
     private func looksCompressible(_ content: UnsafeRawBufferPointer) -> Bool {
         guard content.count >= 16 * Self.sampleCount * Self.sampleSizeBytes else { return true }
         return (0..<Self.sampleCount).contains { index in
@@ -64,7 +65,7 @@ final class BlobCodec {
     }
 
     private func expanded(_ frame: UnsafeRawBufferPointer, max: Int) -> [UInt8]? {
-        // This also rejects zstd's "unknown" and "error" results, which are huge values.
+        // zstd returns huge values for "unknown" and "error", so the size check rejects those too.
         let size = ZSTD_getFrameContentSize(frame.baseAddress, frame.count)
         if decompressor == nil { decompressor = ZSTD_createDCtx() }
         guard size > 0, size <= max, let decompressor else { return nil }

@@ -2,9 +2,9 @@ package import Model
 
 /// Takes the blobs of a tree that is being packed.
 package protocol BlobSink: Sendable {
-    /// Stores a blob, which the sink may already have; the root comes last.
+    /// Stores a blob, which the sink may already have; a tree's root blob is stored last.
     ///
-    /// Calls come one at a time, from another thread than the packer's.
+    /// Calls never overlap, and are not made on the packer's thread.
     func put(_ bytes: [UInt8], as digest: BlobDigest) throws
 }
 
@@ -16,10 +16,10 @@ package protocol BlobSource {
     /// The summaries of manifest pages that were read before; `nil` by default.
     var pageCache: PageCache? { get }
 
-    /// Lists the blobs that will be requested next, so that the source can prefetch.
+    /// Announces the blobs that will be requested next, so that the source can prefetch.
     ///
-    /// Each request is listed once, in order, unless a local file changes during a merge. Reading
-    /// may end early.
+    /// The requests follow this list exactly, unless a local file changes during a merge or the
+    /// reader stops early.
     func expect(_ digests: [BlobDigest])
 
     /// Returns a blob's stored bytes.

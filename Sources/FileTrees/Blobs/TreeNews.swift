@@ -8,8 +8,9 @@ package struct TreeNews: Equatable, Sendable {
     package let isWhole: Bool
     /// Some of the other nodes that have asked about this tree.
     package let neighbours: [NodeID]
-    /// Digest prefixes of the tree's blobs that the node has received since the cursor; if
-    /// `isWhole`, of those that it has sent.
+    /// The digest prefixes of the blobs that the node has received since the request's cursor.
+    ///
+    /// A node that has the whole tree lists the blobs that it has sent instead.
     package let keys: [UInt64]
     /// The cursor for the next request; the first request uses 0.
     package let cursor: UInt32

@@ -16,7 +16,8 @@ struct ExtentEncoder {
     private typealias Known = (blob: BlobDigest, sizeBytes: Int, number: UInt64)
 
     private var numbers: [BlobDigest: Known] = [:]
-    /// The last blob, to skip a hash lookup: adjacent extents mostly share a pack.
+    /// The previous extent's blob, cached to skip a hash lookup: adjacent extents mostly share a
+    /// pack.
     private var latest: Known?
     private var count: UInt64 = 0
 

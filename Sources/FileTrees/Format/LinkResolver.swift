@@ -17,8 +17,8 @@ package struct LinkResolver {
 
     /// Creates a resolver that reads symlinks through `target`, which returns `nil` for non-links.
     ///
-    /// `target` gets paths whose parents are already resolved. An absolute link target stays in the
-    /// tree if it lies in `/work` or in one of `tops`.
+    /// `target` gets paths whose parents are already resolved. `tops` are other absolute paths of
+    /// `/work`: links into them, like links into `/work`, count as inside the tree.
     init(tops: [String] = [], target: @escaping (TreePath) -> [UInt8]?) {
         self.target = { path in
             guard let text = target(path) else { return nil }

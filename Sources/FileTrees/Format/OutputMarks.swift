@@ -14,8 +14,8 @@ package struct OutputMarks: Hashable, Sendable {
     ///
     /// They count as results, but a version that another chunk or rank wrote takes precedence.
     package var carried: Set<TreePath> = []
-    /// The `carried` files that the task rewrote with identical content; empty if there are more
-    /// than `rewrittenMax`.
+    /// The input files among the outputs (`carried`) that the task rewrote with identical content;
+    /// empty if there are more than `rewrittenMax`.
     package var rewritten: Set<TreePath> = []
 
     /// The most paths that are marked as `rewritten`.

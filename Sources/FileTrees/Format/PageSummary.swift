@@ -1,7 +1,7 @@
 package import Model
 import Synchronization
 
-/// A summary of one manifest page, with all that scans of a whole tree need from it.
+/// A summary of one manifest page, which a scan of the whole tree can use in place of the page.
 ///
 /// An edit changes few pages, so with a `PageCache` a scan decodes only the changed ones.
 struct PageSummary: Sendable {
@@ -65,10 +65,10 @@ package final class PageCache: Sendable {
         var recentSizeBytes = 0
     }
 
-    /// The minimum page count for caching a tree; smaller trees are read quickly, and would evict
-    /// useful pages.
+    /// Trees with fewer pages are not cached: they are read quickly, and would evict useful pages.
     static let treePageCountMin = 16
-    /// The memory limit of each half of the cache, recent and older: about two million small files.
+    /// The memory limit for each of the cache's two halves, `recent` and `older`; it fits the
+    /// summaries of about two million small files.
     private static let sizeBytesMax = 16 << 20
 
     private let state = Mutex(Generations())

@@ -74,7 +74,8 @@ package struct TreeBrowser: Sendable {
         return extent
     }
 
-    /// Consumes and returns the first entry whose path meets `isReached`, which must be monotonic.
+    /// Consumes and returns the first entry whose path satisfies `isReached`; once true,
+    /// `isReached` must be true for all later paths.
     private mutating func nextEntry(where isReached: (TreePath) -> Bool) async throws -> TreeEntry?
     {
         func isWanted(_ record: ManifestRecord) -> Bool {

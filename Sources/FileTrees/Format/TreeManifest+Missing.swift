@@ -6,9 +6,10 @@ extension TreeManifest {
 
     /// Finds this tree's files and links whose content is not at the same path in any of `trees`.
     ///
-    /// A file that was only appended to counts as present.
+    /// A file counts as present if one of `trees` has it with more data appended.
     ///
-    /// - Returns: The paths that none of `trees` has, and those that differ there; both sorted.
+    /// - Returns: The paths that none of `trees` has, and the paths whose content differs; both
+    ///   sorted.
     package func files(
         missingFrom trees: [BlobDigest], where isWanted: (TreePath) -> Bool,
         sourceOf: (BlobDigest) throws -> any BlobSource

@@ -3,8 +3,8 @@ package import Model
 extension TreeManifest {
     /// This tree's files and links that have a different version in one of the later `trees`.
     ///
-    /// Only pages are read. Entries of equal size and mtime count as the same. Replacing a database
-    /// replaces its journals too.
+    /// Only manifests are read: entries of equal size and mtime count as identical. If a database
+    /// is replaced, so are its journals.
     package func files(
         replacedBy trees: [BlobDigest], sourceOf: (BlobDigest) throws -> any BlobSource
     ) throws -> Set<TreePath> {

@@ -4,8 +4,9 @@ package import Model
 extension TreeManifest {
     /// Samples the tree's blobs for its sketch, reading only manifest pages.
     ///
-    /// For each sample, every blob draws an exponentially distributed number with its size as the
-    /// rate. The smallest draw wins, so a blob's chance is proportional to its size in any tree.
+    /// For each sample, every blob draws an exponentially distributed number, with the blob's size
+    /// as the rate. The smallest draw wins, so a blob's chance is proportional to its size. Draws
+    /// are seeded by digest, so they are the same in every tree.
     package func sketch(from source: some BlobSource) throws -> TreeSketch {
         var winners = Array(
             repeating: (time: Double.infinity, sample: UInt32(0)), count: TreeSketch.sampleCount)

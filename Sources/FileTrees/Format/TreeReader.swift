@@ -2,8 +2,8 @@ import Model
 
 /// Reads a tree's entries and content in order, with bounded memory.
 ///
-/// Pages are read in batches. A dry run of the blob cache comes first, to tell the source which
-/// blobs to prefetch.
+/// Manifest pages are read in batches. For each batch, the reader first simulates its blob cache,
+/// to tell the source which blobs to prefetch.
 struct TreeReader {
     /// An item that `read` yields; a file's content follows its entry.
     enum Piece {
@@ -148,7 +148,8 @@ private struct RecentBlobs<Value> {
             if index != slots.count - 1 { slots.append(slots.remove(at: index)) }
             return slots[slots.count - 1].value
         }
-        // Evict a large file's blob first: it is reused only consecutively, as in runs of zeros.
+        // Evict a large file's blob first: if it is needed again at all, then right away, as in a
+        // long run of zeros.
         if slots.last?.extent.isWholeBlob == true { slots.removeLast() }
         var sizeBytes = slots.reduce(extent.blobSizeBytes) { $0 + $1.extent.blobSizeBytes }
         while sizeBytes > Self.sizeBytesMax || slots.count >= Self.countMax {

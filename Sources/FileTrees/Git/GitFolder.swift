@@ -21,7 +21,8 @@ struct GitFolder {
         self.path = path
     }
 
-    /// The Git folder with a linked worktree's objects, branches and config; `nil` if not linked.
+    /// For a linked worktree, the main Git folder, which holds the objects, branches and config;
+    /// otherwise `nil`.
     var commonPath: [UInt8]? {
         Self.text(at: path + "/commondir".utf8).flatMap {
             Self.resolved(Self.path(in: $0[...], from: path))

@@ -30,7 +30,7 @@ struct GitListing: Sendable {
 
     var isEmpty: Bool { kinds.isEmpty }
 
-    /// How Git's file list includes a path, directly or as a parent folder; `nil` if it does not.
+    /// Whether `git ls-files` lists the path itself or only files below it; `nil` if neither.
     func kind(of names: ArraySlice<ArraySlice<UInt8>>) -> Kind? {
         var path: [UInt8] = []
         for name in names {

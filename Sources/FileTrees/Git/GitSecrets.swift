@@ -1,6 +1,6 @@
 /// Keeps credentials out of a Git folder that is uploaded automatically.
 enum GitSecrets {
-    /// The `.git` entries that Git queries need; others, like reflogs or hooks, may hold secrets.
+    /// The `.git` entries needed to query Git; others, like reflogs or hooks, may hold secrets.
     private static let neededNames: Set = [
         "HEAD", "ORIG_HEAD", "MERGE_HEAD", "annex", "commondir", "config", "config.worktree",
         "gitdir",

@@ -13,16 +13,18 @@ package struct RepositoryUpload {
 
     /// The path in the tree of the `.git` that the user asked to upload.
     private let home: TreePath
-    /// Set if `.git` is sent implicitly with a project; credentials are then removed.
+    /// Non-`nil` if `.git` is sent implicitly with a project; its credentials are then left out.
     private let project: IgnoreContext?
     private var places: [Place] = []
     private var sources: [PackSource] = []
     /// The Git folders whose config and `info/alternates` are already rewritten for the upload.
     private var adapted: Set<[UInt8]> = []
 
-    /// Adds the folders that each `.git` source refers to, and nested repositories.
+    /// Returns `sources` plus nested repositories, and the folders that each `.git` source refers
+    /// to.
     ///
-    /// - Throws: `FileTreeError` if a named `.git` is dangling, or the sources cannot be walked.
+    /// - Throws: `FileTreeError` if a `.git` in `sources` leads to no repository, or the sources
+    ///   cannot be walked.
     package static func completing(_ sources: [PackSource]) throws -> [PackSource] {
         func isGit(_ source: PackSource) -> Bool {
             source.destination.name == .git && source.path.split(separator: "/").last == ".git"
@@ -58,7 +60,7 @@ package struct RepositoryUpload {
         return result
     }
 
-    /// The pack source for a project's `.git`; `nil` if it leads to no repository.
+    /// The `PackSource` that uploads a project's `.git`; `nil` if `path` leads to no repository.
     package static func source(at path: String, to destination: TreePath, in project: IgnoreContext)
         -> PackSource?
     {
@@ -146,7 +148,8 @@ package struct RepositoryUpload {
                 project == nil ? text : GitSecrets.removed(from: text))
             if rest != text { try rewrite(local, at: destination.appending(name[...]), as: rest) }
         }
-        // Send the user's global ignore rules, or files they ignore would show as untracked.
+        // Send the user's global ignore rules; otherwise Git would list the files that they ignore
+        // as untracked.
         if let rules = project?.userRules, Files.exists(try Self.text(folder) + "/HEAD") {
             let name = Array("info/exclude".utf8)
             let own = GitFolder.text(at: folder + [.slash] + name) ?? []

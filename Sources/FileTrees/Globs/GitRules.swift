@@ -42,7 +42,8 @@ struct GitRules {
         isIgnored = false
     }
 
-    /// How Git's file list includes a path; `nil` if the path is absent or there is no list.
+    /// The kind of entry that `git ls-files` lists at a path; `nil` if the path is not listed or
+    /// there is no listing.
     func listedKind(of names: [ArraySlice<UInt8>]) -> GitListing.Kind? {
         listing.flatMap { $0.paths.kind(of: names[$0.depth...]) }
     }

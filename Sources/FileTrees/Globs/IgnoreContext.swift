@@ -6,7 +6,8 @@ import Synchronization
 package final class IgnoreContext: Hashable, Sendable {
     /// The result of querying Git about a folder.
     struct Answer: Sendable {
-        /// The tracked and the unignored untracked files; `nil` if Git cannot list them.
+        /// The tracked files, plus untracked files that are not ignored; `nil` if Git cannot list
+        /// them.
         var listing: GitListing?
         /// The path of the user's global ignore file.
         var excludesPath: [UInt8]?
@@ -19,7 +20,8 @@ package final class IgnoreContext: Hashable, Sendable {
     private let warnings = Mutex<Set<String>>([])
 
     private let excluded = Mutex<[TreePath: Exclusion]>([:])
-    /// The project paths that occur in the command; even cache or build folders there are sent.
+    /// The project paths that occur in the task's command; a cache or build folder that contains
+    /// one of them is sent rather than excluded.
     private let projectPaths: [[UInt8]]?
 
     private static let warningCountMax = 10
@@ -91,8 +93,8 @@ package final class IgnoreContext: Hashable, Sendable {
         let bases = [environment["XDG_CONFIG_HOME"], environment["HOME"].map { "\($0)/.config" }]
         let base = bases.compactMap { $0 }.first { !$0.isEmpty }
         var answer = Answer(excludesPath: base.map { Array("\($0)/git/ignore".utf8) })
-        // In a repository, ignore GIT_DIR without GIT_WORK_TREE, which is how Git hooks run: it
-        // would make any subfolder the root of the work tree.
+        // Git hooks run with GIT_DIR set but not GIT_WORK_TREE, which would make any subfolder the
+        // root of the work tree. So inside a repository, use GIT_DIR only if both are set.
         let isNamed =
             isTop && environment["GIT_DIR"] != nil
             && (environment["GIT_WORK_TREE"] != nil || !isInRepository)

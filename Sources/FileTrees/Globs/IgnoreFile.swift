@@ -98,7 +98,8 @@ struct IgnoreFile: Sendable {
 }
 
 extension [IgnoreFile] {
-    /// Whether the last ignore file with a matching rule ignores the path; `nil` if none matches.
+    /// Whether the path is ignored; the last ignore file with a matching rule decides, and `nil`
+    /// means that no rule matches.
     func verdict(on names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool? {
         for file in reversed() {
             if let verdict = file.verdict(on: names, isFolder: isFolder) { return verdict }

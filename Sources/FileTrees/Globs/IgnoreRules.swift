@@ -62,7 +62,7 @@ struct IgnoreRules {
             if git.isIgnored, listing?.isEmpty != false { git.leaveRepository() }
             try load()
         }
-        // Don't use an empty list: Git gives one for a folder that it ignores or does not enter.
+        // Don't use an empty listing: Git also lists nothing for a folder that it ignores or skips.
         if listing?.isEmpty == false { git.use(listing, depth: names.count) }
         if git.isIgnored, rest == .whatGitKeeps, context?.isProject != true {
             context?.warn(
@@ -71,7 +71,7 @@ struct IgnoreRules {
         }
     }
 
-    /// Includes subfolders, as if by `!` rules in a `.magpieignore` of lowest precedence.
+    /// Stops ignoring `folders`, as if a lowest-precedence `.magpieignore` had a `!` rule for each.
     mutating func keep(_ folders: [TreePath]) {
         guard !folders.isEmpty else { return }
         let lines = folders.map { folder -> ArraySlice<UInt8> in
@@ -86,7 +86,7 @@ struct IgnoreRules {
     /// Enters a subfolder during the walk, and loads its ignore rules.
     mutating func enter(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
         move(into: name)
-        // A folder with files that the outer repository tracks is not a nested repository.
+        // If the outer repository tracks files in this folder, it is not a nested repository.
         if rest == .whatGitKeeps, case let kind = git.listedKind(of: names), kind != .parent {
             if Self.has(.git, in: path) {
                 let answer = context?.answer(about: path, isTop: false, repository: path)

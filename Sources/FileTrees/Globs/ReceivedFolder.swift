@@ -1,9 +1,9 @@
 import Glibc
 import Model
 
-/// The `/work` of a head job, whose received files count as tracked by Git.
+/// The `/work` of a head job; the files that it received as inputs count as tracked by Git.
 struct ReceivedFolder: Sendable {
-    /// The folder's path: `/work`, or the project's original path where that is the same folder.
+    /// The folder's path: the project's original path if that also leads here, or else `/work`.
     let path: [UInt8]
     /// A time after the files were unpacked, and before the program began.
     private let creation: timespec

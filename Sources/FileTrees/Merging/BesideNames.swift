@@ -11,7 +11,9 @@ struct BesideNames {
         self.suffix = suffix.utf8.prefix(128).filter { $0 != .slash && $0 != 0 }
     }
 
-    /// The names to try for a conflict copy; a journal's first follows its renamed database, as in
+    /// The names to try for a conflict copy, in order.
+    ///
+    /// For a database journal, the first name matches the database's conflict copy, as in
     /// `db.task-wal`.
     func candidates(for name: [UInt8], in folder: OutputFolder) -> some Sequence<[UInt8]> {
         let following = self.name(following: name, in: folder)

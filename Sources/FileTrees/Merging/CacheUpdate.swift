@@ -24,7 +24,8 @@ final class CacheUpdate {
         written?.add(extent)
     }
 
-    /// Records the current entry's new status, after the merge has written it under its own name.
+    /// Records the current file's new status, after the merge wrote it in place rather than as a
+    /// conflict copy.
     func replace(with status: FileStatus) {
         guard var stamp = written.take() else { return }
         // Trust the stamp only if mtime and ctime differ; otherwise an edit within the same clock

@@ -8,7 +8,8 @@ struct CompanionSet {
         let suffix: [UInt8]
         let status: FileStatus
 
-        /// Whether this is a database journal, which corrupts data if stale, unlike an index file.
+        /// Whether this is a database journal rather than an index file; a stale journal corrupts
+        /// data.
         var isJournal: Bool { suffix.first == UInt8(ascii: "-") }
     }
 
@@ -70,7 +71,8 @@ extension TreePath {
         CompanionSet.split(name).map { parent.appending($0.main[...]) }
     }
 
-    /// Whether this is named like a database journal, which normal use creates and deletes.
+    /// Whether this is named like a database journal, a file that databases routinely create and
+    /// delete.
     package var isJournal: Bool { CompanionSet.split(name)?.suffix.first == UInt8(ascii: "-") }
 
     /// The path of this journal's database, judged by name; `nil` if this is not a journal.

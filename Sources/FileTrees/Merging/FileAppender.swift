@@ -12,8 +12,8 @@ package struct FileAppender {
         (reader, self.options) = (ItemReader(source), options)
     }
 
-    /// Appends the new data to local files that have grown in the tree, so that the following merge
-    /// finds them identical and need not replace them.
+    /// Extends each local file of which the tree has a longer version, so that the following merge
+    /// finds the two identical and need not replace the file.
     package static func extend(
         _ manifest: TreeManifest, from source: some BlobSource, in path: String,
         options: MergeOptions
@@ -38,8 +38,10 @@ package struct FileAppender {
         }
     }
 
-    /// Appends the rest of `item` to a local file that begins with the extents `known`; returns
-    /// whether that succeeded.
+    /// Appends the missing tail of `item` to the local file at `path`, and returns whether that
+    /// succeeded.
+    ///
+    /// `known` lists the extents that the file is known to start with.
     mutating func extend(_ path: [UInt8], to item: FileListing.Item, known: [Extent] = []) throws
         -> Bool
     {
@@ -86,7 +88,8 @@ package struct FileAppender {
         return Checksum(bytes[...]).value == checksum
     }
 
-    /// Appends bytes and records the new status, so an interrupted download recognises the file.
+    /// Appends bytes and records the file's new status, so that the file still counts as downloaded
+    /// after an interruption.
     private func append(
         _ bytes: ArraySlice<UInt8>, to file: Descriptor, _ before: FileStatus, _ entry: TreeEntry,
         _ path: [UInt8]

@@ -1,21 +1,22 @@
 import Glibc
 
-/// After a run's merges, finds how the local folder differs from what a local run would have left,
-/// and optionally removes the files that the task deleted.
+/// Compares the local folder with a run's final files, after the results were merged.
 ///
-/// It follows no link.
+/// It optionally removes the files that the task deleted, and never follows symbolic links.
 package final class FolderComparison {
     /// The differences between the local folder and the run's files; each list is sorted by path.
     package struct Findings: Hashable, Sendable {
         /// Paths that the task deleted but that still exist locally.
         package var staying: [TreePath] = []
-        /// Local files that were moved to the backup folder `place`, as the task deleted them.
+        /// Local files that were moved to the backup folder, `place`, because the task deleted
+        /// them.
         package var moved: [TreePath] = []
         /// The backup folder, in `.magpie/replaced`.
         package var place = ""
         /// The topmost local paths that were not uploaded, yet had a file overwritten by an output.
         package var unsent: [TreePath] = []
-        /// Files left by older downloads in unsent folders that the task has recreated.
+        /// Local files that remain from older downloads, inside folders that were not uploaded and
+        /// that the task created anew.
         package var leftovers: [TreePath] = []
     }
 
@@ -107,7 +108,7 @@ package final class FolderComparison {
         remade.insert(entry.path)
     }
 
-    /// Records that the task's version replaced a local file that was not sent.
+    /// Records that an output replaced a local file that was not among the task's inputs.
     ///
     /// Compiled code is skipped, since a build does not depend on its old output.
     func noteUnsent(_ path: TreePath, _ file: Descriptor?) {
@@ -118,8 +119,8 @@ package final class FolderComparison {
         unsent.insert(top)
     }
 
-    /// The paths that the user deleted locally among the inputs that the task left unchanged, plus
-    /// the folders that contain only those paths.
+    /// The inputs that the task left unchanged but the user has since deleted locally, plus the
+    /// folders that contain nothing else.
     func removedHere(_ marks: OutputMarks, in manifest: TreeManifest, from source: some BlobSource)
         throws -> Set<TreePath>
     {
@@ -139,7 +140,8 @@ package final class FolderComparison {
         return paths
     }
 
-    /// Clears a sent folder that the task replaced with a file or link, if deletion is allowed.
+    /// Removes a local input folder that the task replaced with a file or link, if deletion is
+    /// allowed.
     func clearFolder(at path: TreePath, for parent: OutputFolder) throws(FileTreeError) {
         let name = FileName(path.name)
         guard deletes, parent.file.status(of: name)?.kind == .folder,
@@ -200,14 +202,16 @@ package final class FolderComparison {
 
     /// Whether `path` is a companion file, such as a journal, whose main file still exists.
     ///
-    /// It may then hold local work. The merge has already moved the companions of replaced files.
+    /// Such a companion may hold the user's local changes. If the merge replaced the main file, it
+    /// has already moved the old companions away.
     private func belongsToStayingFile(_ path: TreePath, in parent: OutputFolder) -> Bool {
         guard let main = path.mainFile, path.isJournal || written.contains(main.stableHash)
         else { return false }
         return parent.file.status(of: FileName(main.name)) != nil
     }
 
-    /// Whether the file or a companion, such as a journal, is in use or has unsent journal data.
+    /// Whether the file and its companion files, such as journals, must stay: one of them is in
+    /// use, or a journal holds data that was not uploaded.
     private func isSetNeeded(around path: TreePath, in parent: OutputFolder) -> Bool {
         guard let set = CompanionSet(around: path.name, in: parent.file) else { return false }
         return set.isInUse { wasSent($0) || $0.changedNanoseconds < startNanoseconds }
@@ -220,7 +224,7 @@ package final class FolderComparison {
     private func wasSent(_ status: FileStatus) -> Bool {
         var movedLink = movedFiles[status.inode]
         movedLink?.changedNanoseconds = status.changedNanoseconds
-        // Live sync may have replaced and then restored the file, so also accept that as sent.
+        // An uploaded file that live sync replaced and then restored also counts as sent.
         return movedLink == status || origins.wasSent(status)
             || origins.wasDownloaded(status, by: FileOrigins.uploadAuthor)
     }

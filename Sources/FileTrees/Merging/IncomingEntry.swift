@@ -7,7 +7,7 @@ struct IncomingEntry {
     let name: [UInt8]
     /// The mode and owner to set; `nil` if the umask already gives the right mode.
     let access: LocalAccess?
-    /// Hashes the file's content or the link's target, if the merge has a history.
+    /// Hashes the file's content or the link's target, if the merge updates a `MergeHistory`.
     var hasher: BlobHasher?
     /// The conflict to report if a local entry of another kind already has this entry's name.
     let obstacle: MergeConflict.Reason

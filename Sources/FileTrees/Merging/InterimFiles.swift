@@ -4,8 +4,8 @@ import Model
 /// Writes the files of running tasks into a user's folder, so that each write can be undone.
 ///
 /// It makes no conflict copies, and backs up each file that it replaces. So after `withdraw`,
-/// merging the final results works as if no interim file had been written. A writer is a task, a
-/// rank or a chunk; all must have the same `MergeOptions.author`.
+/// merging the final results works as if no interim file had been written. Each task, rank or chunk
+/// that supplies files is a *writer*; all writers must have the same `MergeOptions.author`.
 package final class InterimFiles {
     /// A file, folder or link that live sync has written locally.
     private struct Record {
@@ -27,7 +27,8 @@ package final class InterimFiles {
         }
     }
 
-    /// The backup of a local file; `isSpare` if merging the final results would not have made it.
+    /// The backup of a local file that live sync replaced; if `isSpare`, the backup is temporary,
+    /// since the final merge needs none.
     private typealias Original = (path: [UInt8], folder: String, isSpare: Bool)
 
     private let origins: FileOrigins
@@ -39,7 +40,8 @@ package final class InterimFiles {
     private var withheld: Set<[UInt8]> = []
     private var untold = PathTally()
 
-    /// The largest local file that is backed up by a copy, so that it can grow in place.
+    /// The size limit for backing up a local file by copying instead of hard-linking it; a copy
+    /// lets the original be appended to in place.
     private static let copiedSizeBytesMax: UInt64 = 1 << 30
 
     /// Starts with no files; `origins` must be the one in each merge's options.
@@ -99,17 +101,17 @@ package final class InterimFiles {
         try write(due.map(\.record.item.entry.path), of: manifest, source, into: path, options)
     }
 
-    /// Undoes live sync's files from a task, rank or chunk (`writer`) that are no longer in
-    /// `listing`.
+    /// Undoes live sync's writes of files that are no longer in `listing`, for one task, rank or
+    /// chunk (`writer`).
     ///
-    /// An earlier attempt's files are backed up, since no program has chosen to delete them.
+    /// Files from an earlier attempt are backed up, since no program has chosen to delete them.
     package func withdraw(
         of writer: Int, missingFrom listing: FileListing, attempt: String?,
         note: (MergeNote) -> Void
     ) throws {
         defer { origins.save() }
         try reclaimDatabases(of: writer, note: note)
-        // Also withdraw a file whose mode changed, since a merge would keep its local mode.
+        // Also remove a synced file whose mode changed, since a merge would keep its old mode.
         let gone = (records[writer] ?? [:]).filter { path, record in
             let (old, new) = (record.item.entry, listing.items[path]?.entry)
             return new?.kind != old.kind || old.kind == .file && new?.mode != old.mode
@@ -156,8 +158,10 @@ package final class InterimFiles {
         if record.item.entry.kind != .folder { writers[record.local] = writer }
     }
 
-    /// Whether live sync may write an entry now; backs up an existing local file at its path, if
-    /// the final merge would replace that file too.
+    /// Whether live sync may write an entry now.
+    ///
+    /// If a local file is in the way and the final merge would also replace it, the file is backed
+    /// up.
     private func makeRoom(for record: Record, of writer: Int, _ options: MergeOptions) throws
         -> Bool
     {
@@ -186,8 +190,9 @@ package final class InterimFiles {
         untold.add(local.starts(with: "./".utf8) ? Array(local.dropFirst(2)) : local)
     }
 
-    /// Backs up the downloaded databases that a local reader changed by replaying their journals,
-    /// and lets merges overwrite them again.
+    /// Backs up downloaded databases that changed locally, and lets merges overwrite them again.
+    ///
+    /// Even a reader changes a database, by replaying its journal.
     private func reclaimDatabases(of writer: Int, note: (MergeNote) -> Void) throws {
         let own = records[writer] ?? [:]
         for path in Set(own.keys.compactMap(\.database)).sorted() {
@@ -251,7 +256,8 @@ package final class InterimFiles {
         var options = options
         options.isExcluded = { !wanted.contains($0) }
         (options.comparison, options.cache, options.unsynced) = (nil, nil, nil)
-        // A locally open database still conflicts; delete its conflict copy until the final merge.
+        // A database that is open locally still causes a conflict. Delete the conflict copy, and
+        // leave the file to the final merge.
         options.conflict = { [self, author = options.author] conflict in
             let copy = Array(conflict.savedAs.utf8)
             if let status = Self.status(of: copy), origins.wasDownloaded(status, by: author) {
@@ -272,7 +278,8 @@ package final class InterimFiles {
             below: destination.folder, copies: copies)
     }
 
-    /// Restores a backup to its original path, and marks it as replaceable by any result.
+    /// Restores a backup to its original path, and lets any task's results overwrite the restored
+    /// file.
     private func restore(_ original: Original, to local: [UInt8]) -> Bool {
         guard let (parent, name) = try? Self.split(local) else { return false }
         let (backup, temporary) = (FileName(original.path), FileName.temporary())

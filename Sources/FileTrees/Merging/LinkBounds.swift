@@ -1,4 +1,5 @@
-/// Restricts a merge to local symlinks that stay in its destination or that the user requested.
+/// Lets a merge follow a local symlink only if it stays inside the destination, or if the user
+/// requested it.
 ///
 /// Other links may come from a clone or an archive, and lead to any of the user's files. A link
 /// into a `.git` counts as leaving the destination, since hooks and config there run programs.

@@ -18,7 +18,7 @@ struct LocalAccess {
         guard let raw = folder.file.rawStatus(of: FileName(name)), case let local = FileStatus(raw),
             local.kind == .file, local.mode == entry.mode || !origins.wasSent(local)
         else {
-            // The file is new, or the task changed the mode that it was sent with.
+            // The file is new, or the task changed its mode after the upload.
             guard Self.isChosen(entry.mode) else { return nil }
             mode = entry.mode
             return
@@ -55,7 +55,7 @@ struct LocalAccess {
         if let owner, fchown(file.number, owner.user, owner.group) != 0,
             fchown(file.number, .max, owner.group) != 0
         {
-            // `chown` failed, so limit the group's permission bits to those of other users.
+            // `chown` failed, so grant the group no more permissions than everyone else has.
             mode = mode & ~0o070 | mode & (mode << 3) & 0o070
         }
         return fchmod(file.number, mode) == 0

@@ -12,7 +12,7 @@ struct ArrayLog: Sendable {
     /// The number of the first chunk that is wanted.
     private let first: Int
 
-    /// How many chunks' logs are read at once; each reading holds up to `LogChunk.sizeBytesMax`.
+    /// How many chunks' logs are read at once; each read buffers up to `LogChunk.sizeBytesMax`.
     private static let readsMax = 16
     /// How much output is gathered for one write, in bytes.
     private static let partSizeBytes = 64 << 10

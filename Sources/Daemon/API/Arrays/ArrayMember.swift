@@ -16,7 +16,7 @@ struct ArrayMember: Hashable, Sendable {
     /// The array member's user-facing ID.
     var name: MemberID { MemberID(array: "\(chunk.array)", index: index) }
 
-    /// The array member's status in the form of a task's; it keeps the chunk's ID.
+    /// The array member's status as a `TaskStatus`, whose ID is still the chunk's.
     func status(in chunk: TaskStatus, trace: MemberTrace) -> TaskStatus {
         guard sharesChunk else { return chunk }
         var status = chunk
@@ -109,7 +109,8 @@ enum MemberTrace: Hashable, Sendable {
     case unknown
     /// The chunk's log does not yet show this array member's start.
     case notStarted
-    /// This array member is the latest that the log shows as started, with its start time if read.
+    /// This array member is the last one started, according to the log; holds its start time if
+    /// known.
     case running(WallTime?)
     /// A later array member has started, but this one's exit record was not read from the log.
     case passed

@@ -45,7 +45,7 @@ struct ArrayResults: Sendable {
         return low < ended.count && ended[low].contains(number)
     }
 
-    /// The ended chunks that are not in `known`, whose ranges are in rising order.
+    /// The ended chunks that are not in `known`; `known` must be sorted in ascending order.
     func ended(except known: [ClosedRange<Int>]) -> [ClosedRange<Int>] {
         Self.subtracting(known, from: ended)
     }

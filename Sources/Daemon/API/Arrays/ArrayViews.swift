@@ -102,7 +102,7 @@ extension ChunkView {
 }
 
 extension TaskStatus {
-    /// Whether the chunk may have a log; only a complete chunk can be known to have none.
+    /// Whether the chunk may have a log; `false` only if it completed without output.
     var mayHaveOutput: Bool { state != .complete || outputs.log != nil || outputs.isLogUnstored }
 }
 

@@ -27,7 +27,8 @@ struct LineTail: Sendable {
         isLineOpen = last != Self.lineEnd
     }
 
-    /// Returns an entry's wanted lines in the second pass, one entry per line.
+    /// Returns the lines of `entry` that belong to the tail, each as its own entry; call it in the
+    /// second pass over the log.
     mutating func lines(of entry: LogEntry) -> [LogEntry] {
         guard stream == nil || entry.stream == stream else { return [] }
         let unwantedCount = endedCount + (isLineOpen ? 1 : 0) - wantedCount

@@ -9,7 +9,8 @@ struct LogRetries {
     private var end: Instant?
     private var count = 0
 
-    /// The retry limit for log reads while all nodes are up, so that failures should be brief.
+    /// The retry limit for log reads while all nodes are up; it is low, since failures are then
+    /// brief.
     private static let settledCountMax = 4
     private static let pause: Duration = .milliseconds(250)
 

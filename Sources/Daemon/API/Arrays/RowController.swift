@@ -11,7 +11,7 @@ struct RowController: Sendable {
 
     /// How many chunks' logs are read at once.
     private static let readsMax = 32
-    /// How many lines are read from a log's end, since the last ones may be blank.
+    /// How many trailing lines of a log are read; one is too few, since it may be blank.
     private static let lineCount: UInt32 = 4
 
     init(_ driver: NodeDriver, _ finder: TaskFinder, _ trees: ClusterTrees) {
@@ -122,7 +122,8 @@ struct RowController: Sendable {
                 chunk: id, index: chunk.indices[position], position: position, chunkSize: count)
             let trace = MemberTrace(of: position, in: log, started: started)
             var row = RowView(member.status(in: status, trace: trace))
-            // Without this array member's times in the log, the run time is the chunk's; omit it.
+            // If the log lacks this array member's times, omit the run time, which would be the
+            // whole chunk's.
             if !trace.isCertain { row.seconds = nil }
             (row.index, row.lastLine, row.logError) = (member.index, lines[position].text, failure)
             return row

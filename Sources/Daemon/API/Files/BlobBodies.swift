@@ -16,7 +16,8 @@ final class BlobBodies: Sendable {
 
     /// How many blobs, of up to 4 MiB, are in memory for each direction.
     static let slotCount = 8
-    /// The most transfer slots that one batch download may use for read-ahead, if they are free.
+    /// The most transfer slots that one batch download uses to read ahead; it takes only free
+    /// slots.
     private static let readsAheadMax = 4
     /// The most uploads waiting for a transfer slot; each buffers one or two socket reads.
     static let uploadsWaitingMax = 48
@@ -24,7 +25,7 @@ final class BlobBodies: Sendable {
     static let downloadsWaitingMax = 1_024
     /// How long an upload or download waits for a transfer slot.
     static let waitMax: Duration = .seconds(30)
-    /// The size of one read from a socket, or one write: about what the kernel buffers for it.
+    /// The size of one socket read or write; roughly the size of the kernel's socket buffer.
     private static let pieceSizeBytes = 256 << 10
 
     /// Sets up the transfer slots; a stalled transfer is closed after 1 to 2 × `stallMax`.
@@ -69,7 +70,7 @@ final class BlobBodies: Sendable {
 
     /// A response whose body is read from `source` blob by blob, until `next` returns `nil`.
     ///
-    /// Each blob waits for a slot anew, so that a long download does not keep others out.
+    /// Each blob queues for its own transfer slot, so that a long download does not starve others.
     func response<Source: Sendable>(
         sizeBytes: Int, on connection: (any NIOCore.Channel)?, from source: Source,
         next: @escaping @Sendable (inout Source) async throws -> ArraySlice<UInt8>?
@@ -131,7 +132,8 @@ final class BlobBodies: Sendable {
     ) async throws {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // Writes return once queued, so small pieces keep the transfer slot held until all is sent.
+        // Write in small pieces: a write returns as soon as it is queued, so one large write would
+        // free the transfer slot before the data is sent.
         for begin in stride(from: bytes.startIndex, to: bytes.endIndex, by: Self.pieceSizeBytes) {
             try await writer.write(ByteBuffer(bytes: bytes[begin...].prefix(Self.pieceSizeBytes)))
             watchdog.advance()
@@ -154,7 +156,7 @@ final class BlobBodies: Sendable {
     ) async throws -> [UInt8] {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // Use large socket reads only while holding a transfer slot: a connection buffers several.
+        // A connection buffers several socket reads, so enlarge them only during this transfer.
         connection?.set(
             .recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.pieceSizeBytes))
         defer {

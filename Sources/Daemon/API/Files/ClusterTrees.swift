@@ -36,7 +36,8 @@ struct ClusterTrees: Sendable {
         return try await relay.blob(digest, of: tree)
     }
 
-    /// Asks a node to serve an attempt's kept folder in place, so that `blob` can read it.
+    /// Asks `holder` to serve an attempt's kept folder as a tree without storing it, so that the
+    /// method `blob` can read its files.
     func borrow(_ id: ContainerID, from holder: NodeID, path: String?, audit: AuditEntry?)
         async throws -> FileTree
     {
@@ -92,7 +93,7 @@ struct ClusterTrees: Sendable {
         }
     }
 
-    /// Stores a tree on this node, as an upload would; returns `false` if no reachable node has it.
+    /// Fetches a tree from a peer into this node's store; `false` if no reachable node has it.
     func fetch(_ tree: BlobDigest) async throws -> Bool {
         if await driver.blobs.store.has(tree: tree) { return true }
         var failure: Refusal?

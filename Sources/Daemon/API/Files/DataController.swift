@@ -91,7 +91,7 @@ struct DataController: Sendable {
         return context.id
     }
 
-    /// Describes versions, and asks all reachable nodes which of them they store.
+    /// The API views of data set versions; asks all reachable nodes which versions they store.
     private func views(of versions: [DataVersion]) async throws -> [DataView] {
         let names = Dictionary(try await driver.read { $0.memberNames.map { ($0.id, $0.name) } }) {
             $1

@@ -37,7 +37,8 @@ struct DataRoom {
                         ? "\(larger[0]) and \(larger[1]) have enough, so connect to one of them with --node ssh://HOST"
                         : remedy))
         }
-        // Assume that the second node has the previous version, but no partly uploaded data.
+        // Assume that the node for the second copy has the previous version, and none of this
+        // upload.
         let secondBytes = max(newBytes, sizeBytes - min(sizeBytes, formerBytes))
         if let best = others.first, best.roomBytes < secondBytes {
             throw Refusal(

@@ -7,7 +7,8 @@ struct KeptAttempt {
     let container: ContainerID
     let node: NodeID
 
-    /// Finds attempt `number`, or else the last attempt if it failed to store its files.
+    /// Finds attempt `number`; without a number, the last attempt, provided that it failed to store
+    /// its files.
     ///
     /// The result is `nil` if the request is about a running container.
     init?(_ context: APIContext, number: Int?, _ finder: TaskFinder, _ driver: NodeDriver)
@@ -43,7 +44,7 @@ struct KeptAttempt {
 }
 
 extension KeptFilesView {
-    /// What the API shows of an attempt's kept folder; `nil` if that has no files, or there is none.
+    /// The API view of an attempt's kept folder; `nil` if the folder is absent or has no files.
     init?(of attempt: AttemptStatus?) {
         guard let attempt, let folder = attempt.folder, folder.entry.entryCount > 0 else {
             return nil

@@ -25,7 +25,8 @@ final class TreeRelay: Sendable {
     static let treesMax = 2_048
     /// How long a peer is remembered as a tree's source after it served a blob.
     private static let lifetime: Duration = .seconds(30)
-    /// The most searches per read for a node with the tree; each finds only the first to reply.
+    /// How often one read may search for a node with the tree; a search finds only the first node
+    /// that replies.
     private static let searchesMax = 3
 
     init(locate: @escaping Locate, read: @escaping Read) {

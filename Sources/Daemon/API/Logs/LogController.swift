@@ -57,10 +57,10 @@ struct LogController: Sendable {
         }
     }
 
-    /// Writes successive log reads until the request is satisfied.
+    /// Reads the log and writes it to the reply until the request is satisfied.
     ///
-    /// Without `follow`, it stops near where the log ended at the start, so it never chases a
-    /// program that writes faster than the client reads.
+    /// Without `follow`, it stops at about the length that the log had when the request began, so
+    /// it never chases a program that writes faster than the client reads.
     ///
     /// - Throws: A read's error, to break the connection so that a partial log does not look
     ///   complete. When following, the reply just ends and the client reconnects.
@@ -71,7 +71,8 @@ struct LogController: Sendable {
     ) async throws {
         var page = LogPage(query: query, isFramed: isFramed, member: member)
         var last = first
-        // Where to stop if not following: the log's end, found only if a second read has output.
+        // The log's end, where to stop if not following. It is looked up only once a read after the
+        // first returns output.
         var end: AttemptCursor?
         while true {
             let buffer = try page.buffer(of: last)

@@ -42,7 +42,7 @@ struct LogQuery {
     /// The number of the only attempt to read; `nil` for the newest and any later ones.
     var number: Int?
 
-    /// Parses a log request; arrays and ranks unset `readsCursor` and parse their own cursors.
+    /// Parses a log request; for arrays and ranks, whose cursors differ, pass `readsCursor: false`.
     init(_ parameters: Parameters, readsCursor: Bool = true) throws {
         follows = try parameters.flag("follow")
         hasTimes = try parameters.flag("timestamps")

@@ -121,7 +121,8 @@ struct LogPage {
         return notices
     }
 
-    /// Merges adjacent entries of a stream: a frame per line would cost more than the line.
+    /// Merges adjacent entries of a stream, since a frame's overhead would exceed a single line's
+    /// size.
     static func runs(of entries: [LogEntry], areTimed: Bool) -> [LogEntry] {
         var runs: [LogEntry] = []
         for entry in entries {

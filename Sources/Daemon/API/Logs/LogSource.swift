@@ -7,7 +7,8 @@ struct LogLook: Sendable {
     var cursor: AttemptCursor
     /// Whether output is missing before or after this excerpt.
     var hasGap: Bool
-    /// Whether output is known to be missing, rather than possibly lost with a node.
+    /// Whether a reported gap in the log is certain; if not, a lost node only may have had more
+    /// output.
     var isGapCertain = true
     /// How many bytes of an array member's output are missing, according to its chunk's log.
     var missingBytes: UInt64 = 0
@@ -41,7 +42,8 @@ struct LogSource: Sendable {
         return attempt.token
     }
 
-    /// Reads one excerpt and its attempt, which is `nil` if nothing has run yet.
+    /// Reads one log excerpt, and returns it with its attempt's token; the token is `nil` if no
+    /// attempt has run yet.
     func excerpt(
         of wanted: FencingToken?, from start: LogStart, wait: Duration = .zero
     ) async throws -> (chunk: LogChunk, attempt: FencingToken?) {
@@ -54,7 +56,8 @@ struct LogSource: Sendable {
         return (chunk, attempt)
     }
 
-    /// Passes an attempt's entries to `body` until it returns `false`, or the present end is reached.
+    /// Passes an attempt's log entries to `body`, up to the log's current end or until `body`
+    /// returns `false`.
     func scan(
         _ attempt: FencingToken?, from start: LogStart = .at(.beginning),
         _ body: ([LogEntry]) -> Bool
@@ -69,7 +72,8 @@ struct LogSource: Sendable {
         }
     }
 
-    /// Reads the log; if it was lost with its node, a follower continues with the next attempt.
+    /// Reads an attempt's log; if the log was lost with its node, a request with `follow` skips to
+    /// the next attempt.
     func look(
         _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
     ) async throws -> LogLook {
@@ -94,7 +98,7 @@ struct LogSource: Sendable {
         return try await driver.task(task, waitAtMost: limit, until: condition)
     }
 
-    /// Rereads an ended attempt's log, since the original may be longer than the copy just read.
+    /// Rereads an ended attempt's log, since the last read may have come from a truncated copy.
     private func readRest(_ query: LogQuery, _ attempt: FencingToken?, _ start: LogStart)
         async throws -> LogLook
     {
@@ -120,8 +124,8 @@ struct LogSource: Sendable {
             look.hasGap = look.hasGap || chunk.isCut
             return look
         }
-        // No attempt is running, so wait for the task to end or be claimed again. Waiting until the
-        // program starts could lose output, since nodes keep only the log's tail.
+        // No attempt is running, so wait until the task ends or is claimed again. Don't wait for
+        // its program to start: nodes keep only a log's tail, so early output could be lost.
         var known = attempt
         if attempt == nil { known = try await self.status(waitAtMost: .zero) { _ in true }?.token }
         let goesOn: @Sendable (TaskStatus) -> Bool = { [known] in

@@ -2,7 +2,7 @@ import Cluster
 import Model
 
 extension NodeDriver {
-    /// How long to wait for the ranks' results after a task ends; later ones show as missing.
+    /// How long to wait for the ranks' results after a task ends; late results show as missing.
     private static let resultWaitMax: Duration = .seconds(10)
 
     /// An ended task's status, after waiting for its ranks' results to reach this node.

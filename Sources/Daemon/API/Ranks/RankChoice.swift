@@ -48,7 +48,8 @@ struct RankChoice: Sendable {
             "rank \(named) of task \(task) is not running (\(rank.state.rawValue))")
     }
 
-    /// Signals the running ranks, or only rank 0 if its launcher forwards signals.
+    /// Signals the running ranks; if a launcher such as `mpirun` forwards signals, only rank 0 by
+    /// default.
     func signal(_ number: Int32, audit: AuditEntry) async throws {
         let status = try await started()
         let targets = status.ranks[spec.hasLauncher && named == nil ? 0..<1 : numbers]
@@ -88,7 +89,7 @@ struct RankChoice: Sendable {
         }
     }
 
-    /// The task's status, after a short wait for starting ranks to run.
+    /// The task's status, after briefly waiting for any ranks that are still starting.
     private func started() async throws -> TaskStatus {
         let status = try await driver.task(task, waitAtMost: Self.newsWaitMax) {
             ![.ready, .running].contains($0.ranks[0].state)

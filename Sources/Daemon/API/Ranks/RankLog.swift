@@ -4,7 +4,8 @@ import Foundation
 import Hummingbird
 import Model
 
-/// The output of a task's ranks in one reply: rank by rank, or live when following.
+/// Sends the output of a task's ranks in one reply: rank by rank, or interleaved as it arrives if
+/// the client follows the log.
 struct RankLog: Sendable {
     private let choice: RankChoice
     private let query: LogQuery
@@ -100,7 +101,8 @@ struct RankLog: Sendable {
         }
     }
 
-    /// The chosen ranks that may have output, once this node knows their claims.
+    /// Waits until this node knows the requested ranks' claims, and returns the ranks that may have
+    /// output.
     private mutating func ranks(in attempt: ContainerID, _ write: Response.Write) async throws
         -> [RankStatus]
     {
@@ -125,7 +127,8 @@ struct RankLog: Sendable {
         }
     }
 
-    /// Sends frames with the cursor that follows them, or a keepalive if there are none.
+    /// Sends `frames`, attaching the log cursor to the last; sends a keepalive if `frames` is
+    /// empty.
     private mutating func send(_ frames: [LogFrame], _ write: Response.Write) async throws {
         try Task.checkCancellation()
         var buffer = ByteBuffer()
@@ -144,7 +147,9 @@ struct RankLog: Sendable {
         if plainLines == nil || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
     }
 
-    /// Sends the last frame; if a read failed, aborts a plain-text reply, which can't carry errors.
+    /// Sends the last frame.
+    ///
+    /// A plain-text reply can't carry an error, so it is aborted if a read failed.
     private mutating func finish(with last: LogFrame, _ write: Response.Write) async throws {
         try await send([last], write)
         if plainLines != nil, let failure { throw failure }

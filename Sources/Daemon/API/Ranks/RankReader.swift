@@ -23,7 +23,7 @@ struct RankReader: Sendable {
     private var overSince: Instant?
     private var isCopyTold = false
 
-    /// The retry delay for reading a rank's log, if it has not started or its node is unreachable.
+    /// How long to wait before rereading the log of a rank that has not started or is unreachable.
     private static let retryInterval: Duration = .milliseconds(200)
     /// How long to wait for the output of an ended rank whose node is unreachable.
     private static let absenceMax: Duration = .seconds(20)
@@ -68,7 +68,7 @@ struct RankReader: Sendable {
         }
         place = chunk.next
         let (entries, isPast) = query.filter.apply(to: chunk.entries)
-        // The end of a log's copy may not be final: the rank's daemon may be restarting.
+        // The original log may continue past a copy's end: the rank's daemon may be restarting.
         let isStalled = chunk.entries.isEmpty && (found == nil || chunk.isCopy)
         // The log's copy is truncated but the rank's node reported an exit, so wait: that node
         // should soon be reachable.

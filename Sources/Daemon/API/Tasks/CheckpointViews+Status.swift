@@ -75,7 +75,7 @@ extension AttemptStartView {
 }
 
 extension OutputsView {
-    /// The files that an attempt has left, with an entry for each rank.
+    /// An attempt's output files, with one entry per rank.
     static func files(of attempt: AttemptStatus, ranks: [RankStatus]) -> [OutputsView] {
         func view(_ outputs: AttemptOutputs, _ attempt: AttemptStatus?, isLost: Bool) -> OutputsView
         {

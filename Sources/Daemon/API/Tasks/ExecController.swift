@@ -11,7 +11,7 @@ struct ExecController: Sendable {
 
     /// How long a task's node may be silent before the session is reported lost.
     private static let absenceMax: Duration = ExecSessionCommand.silenceMax
-    /// How long one read waits for output; a disconnected client is noticed after it.
+    /// How long one read waits for output; a client's disconnect is noticed only between reads.
     private static let readWait: Duration = .seconds(2)
     /// The keepalive interval for a session whose client has stopped reading.
     static let presenceInterval: Duration = ExecSessionCommand.silenceMax / 4

@@ -8,7 +8,8 @@ struct ResultController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// The most result pages marked fetched or discarded per request, since each blocks the core.
+    /// The most result pages that one request to the core marks as fetched or discarded, since the
+    /// request blocks the core.
     private static let pagesAtOnceMax = 8
 
     init(_ driver: NodeDriver, _ finder: TaskFinder) {

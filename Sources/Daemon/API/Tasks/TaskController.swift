@@ -13,7 +13,8 @@ struct TaskController: Sendable {
 
     /// The longest that one request may wait for a task.
     static let waitMax: Duration = .seconds(60)
-    /// How long to delay reporting a task's end while its log is copied, if it has no output files.
+    /// For a task without output files, the longest wait for its log to be copied before its end is
+    /// reported.
     private static let logCopyWaitMax: Duration = .seconds(2)
     /// How many times, a second apart, the lock is asked to cancel an array member.
     private static let memberCancelRoundsMax = 10
@@ -186,7 +187,8 @@ struct TaskController: Sendable {
 
     /// Cancels a waiting array member, and returns once the lock guarantees it can never start.
     private func cancel(_ member: ArrayMember, audit: AuditEntry?) async throws {
-        // Retry: the lock does not reply while a node holds the chunk, but that claim may end.
+        // Retry the cancel: the lock ignores it while a node holds the chunk, but that claim may
+        // end.
         for round in 0..<Self.memberCancelRoundsMax {
             try await driver.ask(.cancelMember(member.chunk), audit: round == 0 ? audit : nil)
             let chunk = try await driver.chunk(member.chunk, waitAtMost: .seconds(1)) {
@@ -252,7 +254,8 @@ struct TaskController: Sendable {
 }
 
 extension TaskSubject {
-    /// The task whose wait is explained; for an array member, its chunk if claimed, else its array.
+    /// The task whose wait to explain; an array member uses its chunk once that is claimed, and its
+    /// array until then.
     fileprivate func waiter(in node: Node) -> TaskID {
         switch self {
         case .task(let id), .array(let id): return id

@@ -64,7 +64,9 @@ struct TaskFinder: Sendable {
         return .member(member)
     }
 
-    /// The array that a request refers to; for any other task, throws "it has no `parts`".
+    /// The ID of the array that a request refers to; throws if the task is not an array.
+    ///
+    /// `parts` names what was requested, for the error message.
     func array(of context: APIContext, for parts: String) async throws -> TaskID {
         guard case .array(let id) = try await subject(of: context) else {
             throw Refusal(.conflict, "task \(context.id) is not an array, so it has no \(parts)")
@@ -72,7 +74,8 @@ struct TaskFinder: Sendable {
         return id
     }
 
-    /// The ID of a request's container: an array member's chunk, or a rank's own record.
+    /// The ID of the task whose container a request targets: for an array member its chunk's ID,
+    /// and for a rank the rank's own ID.
     func container(of context: APIContext, for use: TaskSubject.ContainerUse) async throws -> TaskID
     {
         let subject = try await subject(of: context)

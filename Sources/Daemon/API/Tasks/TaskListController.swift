@@ -4,15 +4,15 @@ import HTTPTypes
 import Hummingbird
 import Model
 
-/// Streams `GET /v1/tasks` in parts at the client's pace, as a list may not fit in memory.
+/// Streams `GET /v1/tasks` in batches at the client's pace, since a list may not fit in memory.
 ///
-/// A task that changes meanwhile is shown once, as it was when its part was made.
+/// A task that changes meanwhile appears once, in the state that it had when its batch was read.
 struct TaskListController: Sendable {
     /// Where the next part of the list comes from.
     private enum Cursor: Sendable {
         /// The list continues by reading the task table from this task on.
         case table(from: TaskID?)
-        /// The list continues with these tasks, which a scan of the table selected.
+        /// The list's remaining tasks, which a scan of the table selected.
         case selected(ArraySlice<TaskID>)
     }
 

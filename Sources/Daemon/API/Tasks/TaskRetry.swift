@@ -55,8 +55,8 @@ struct TaskRetry: Sendable {
 
     /// Starts the retry from a checkpoint that the user chose.
     ///
-    /// If the original still runs, the retry waits for it. Requiring a cancel first would save a
-    /// final checkpoint, which could evict the chosen one.
+    /// If the original task still runs, the retry waits for it. The user need not cancel it first,
+    /// since canceling saves a final checkpoint, which could evict the chosen checkpoint.
     private mutating func resume(_ task: TaskStatus, member: UInt32?, from start: Checkpoint) {
         notices.append("the retry resumes from checkpoint \(start.name) of \(start.time)")
         if let member {
@@ -69,9 +69,9 @@ struct TaskRetry: Sendable {
         notices.append("it starts when task \(task.id) has ended or was canceled")
     }
 
-    /// Resumes the retry from the original's newest checkpoints, unless `isFresh`.
+    /// Resumes the retry from the original task's newest checkpoints, unless `isFresh`.
     ///
-    /// `results` are those of an array's chunks.
+    /// If the task is an array, `results` holds its chunks' results.
     mutating func resume(_ task: TaskStatus, _ results: ChunkResults, isFresh: Bool) {
         guard let original = task.spec.checkpoint else { return }
         spec.checkpoint?.start = nil
@@ -109,7 +109,8 @@ struct TaskRetry: Sendable {
         }
     }
 
-    /// Drops `--with-client`, so one user's program cannot act as the user who retries it.
+    /// Drops `--with-client`, so that another submitter's program cannot use the API as the user
+    /// who requests the retry.
     mutating func dropSocket() {
         guard spec.options.hasClient else { return }
         spec.options.hasClient = false
@@ -195,7 +196,8 @@ struct TaskRetry: Sendable {
         return remaining
     }
 
-    /// Whether `stored` is this retry, submitted by an earlier request; ignores fields that vary.
+    /// Whether an earlier request already submitted this retry as `stored`; fields that vary
+    /// between requests are ignored.
     func isRepeated(by stored: TaskSpec) -> Bool {
         var stored = stored
         (stored.dependencies, stored.retried) = (spec.dependencies, spec.retried)
