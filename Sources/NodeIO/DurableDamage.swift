@@ -4,7 +4,7 @@ package import Model
 package struct DurableDamage: Hashable, Sendable {
     /// The number of unreadable rows in each `DurableSpace`; those rows are removed.
     package var rows: [DurableSpace: Int] = [:]
-    /// The spaces that lost an unknown number of rows to file corruption.
+    /// The database's ordered maps that lost an unknown number of rows to file corruption.
     package var cut: Set<DurableSpace> = []
     /// The damaged file's new path, if the database was rebuilt.
     package var keptAs: String?

@@ -186,8 +186,8 @@ extension DurableStore {
 
     /// Durably writes a damaged database's readable rows into a new database.
     ///
-    /// Losses in the task table and the lock are marked by rows with a wrong checksum, so that the
-    /// next open detects them.
+    /// If task table or lock data was lost, a row with a deliberately wrong checksum is added, so
+    /// that the loss is detected when the database is next opened.
     static func write(_ image: DurableImage, _ damage: DurableDamage, to path: String) throws {
         // Remove any files left by an earlier, interrupted rewrite of the database.
         for suffix in suffixes { unlink(path + suffix) }

@@ -52,7 +52,7 @@ package final class DurableStore: @unchecked Sendable {
         do {
             database = try DatabaseQueue(path: path, configuration: configuration)
             try database.writeWithoutTransaction { database in
-                // No fsync is needed: the first row commit also makes the table durable.
+                // Create the table without fsync; committing its first row makes it durable too.
                 try database.execute(sql: "PRAGMA synchronous = OFF")
                 try database.execute(
                     sql: """

@@ -68,10 +68,10 @@ package final class Transport: @unchecked Sendable {
         blobs?.server.serveForwards(with: handler)
     }
 
-    /// Asks a node for a TCP connection to a task that it runs; the caller must close it, on
-    /// `loop`.
+    /// Opens a TCP connection to a task through the node that runs the task; the caller must close
+    /// the connection on `loop`.
     ///
-    /// - Throws: `ForwardReply` if the node refuses, and `BlobTransferError`.
+    /// - Throws: `ForwardReply` if the node refuses, or else `BlobTransferError`.
     package func forward(
         _ request: ForwardRequest, to address: PeerAddress, of node: NodeID, on loop: any EventLoop
     ) async throws -> ForwardLink {

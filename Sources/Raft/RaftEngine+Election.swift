@@ -45,9 +45,11 @@ extension RaftEngine {
         storage.write.hardState = hardState
     }
 
-    /// Begins a new term, votes for itself, and requests the other votes.
+    /// Starts an election: the node begins a new term, votes for itself, and requests the other
+    /// votes.
     ///
-    /// Its own vote counts only after reaching the disk, or a sole voter could lead one term twice.
+    /// The node's own vote counts only once it is on disk; otherwise a sole voter could restart and
+    /// become leader of the same term again.
     mutating func campaign(isTransfer: Bool, at now: Instant, emit: (RaftEffect) -> Void) {
         guard term < RaftEngine.termMax, mayCampaign else { return }
         endLeading(emit: emit)
@@ -109,7 +111,7 @@ extension RaftEngine {
         emit: (RaftEffect) -> Void
     ) {
         guard role == .preCandidate else { return }
-        // A granted pre-vote carries the requested term; ignore one for an earlier request.
+        // A granted pre-vote echoes the requested term; ignore grants for earlier requests.
         guard
             granted == term + 1 || !isGranted || configuration.mutation.isOn(.countsStalePreVotes)
         else { return }
@@ -167,7 +169,8 @@ extension RaftEngine {
         return role == .leader || leader != nil && now < leaderHeardUntil
     }
 
-    /// Whether a majority of voters satisfy `holds`; during a change, of both old and new voters.
+    /// Whether `holds` is true for a majority of voters; during a membership change, both the old
+    /// and the new voters need a majority.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         if configuration.mutation.isOn(.countsJointAsOne) {
             return RaftMembers(voters: members.voters + members.outgoingVoters)

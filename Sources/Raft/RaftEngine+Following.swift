@@ -42,8 +42,8 @@ extension RaftEngine {
         var matched = max(lastNew, log.snapshot.index)
         if configuration.mutation.isOn(.answersLastIndex) { matched = max(lastBefore, matched) }
         // Answer a heartbeat without waiting for the disk, or a slow disk would make the leader
-        // step down and end every lease. The term must be durable first; an entry of this term on
-        // disk proves that it is.
+        // step down and end every lease. This is safe only once the current term is on disk, which
+        // is certain if an entry of that term is on disk.
         if entries.isEmpty, log.term(at: persistedIndex) == term {
             let stored = min(matched, persistedIndex)
             send(.appendReply(matchIndex: stored, round: round), to: sender, emit: emit)

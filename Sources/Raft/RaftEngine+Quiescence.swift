@@ -7,10 +7,10 @@ import Model
 extension RaftEngine {
     // MARK: The leader
 
-    /// Whether the leader is idle: all entries are committed and on every responsive member.
+    /// Whether the leader is idle: all entries are committed, and every responsive node has them.
     ///
-    /// A missed heartbeat makes this false, so that `LockNode` sends the next heartbeat over a
-    /// stream, in the format that older versions read.
+    /// A missed heartbeat makes this false. `LockNode` then sends the next heartbeat over a stream,
+    /// in the format that older versions can read.
     var isSettled: Bool {
         guard let leading, hasCommittedInTerm, commitIndex == log.lastIndex, !members.isJoint,
             leading.change == nil, leading.transferTarget == nil

@@ -54,7 +54,8 @@ extension RaftEngine {
         leading?.progress[peer] = progress
     }
 
-    /// Probes a member that needs a snapshot, to learn whether it is up and what it has.
+    /// Sends an empty append to a peer that needs a snapshot, to learn whether the peer is up and
+    /// which entries it has.
     private func sendHeartbeat(to peer: NodeID, round: UInt64, emit: (RaftEffect) -> Void) {
         send(
             .append(

@@ -71,7 +71,8 @@ package struct RaftMembers: Hashable, Sendable {
         voters.contains(node) || outgoingVoters.contains(node)
     }
 
-    /// Whether a majority of voters satisfy `holds`; during a change, of both old and new voters.
+    /// Whether `holds` is true for a majority of voters; during a membership change, both the old
+    /// and the new voters need a majority.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         func majority(of nodes: [NodeID]) -> Bool {
             nodes.isEmpty || nodes.count(where: holds) > nodes.count / 2

@@ -2,7 +2,7 @@ import Model
 
 /// Leader-only state: each member's replication progress, and pending requests.
 struct RaftLeading: Sendable {
-    /// How far a member's log is known to match, and the appends in flight to it.
+    /// The leader's record of one peer: how far their logs match, and which appends are in flight.
     struct Progress: Sendable {
         /// The index of the last entry that the follower has on disk.
         var matchIndex: UInt64 = 0
@@ -16,8 +16,8 @@ struct RaftLeading: Sendable {
         var answeredRound: UInt64 = 0
         /// How many heartbeats have gone to the member since it last answered anything.
         var unansweredHeartbeats = 0
-        /// The snapshot being sent: its index, bytes acknowledged, and its last part's heartbeat
-        /// round.
+        /// The snapshot being sent: its log index, the bytes acknowledged so far, and the heartbeat
+        /// round in which the latest part was sent.
         var snapshot: (index: UInt64, sentBytes: UInt64, round: UInt64)?
 
         /// After this many unanswered heartbeats, a member is sent only heartbeats.
@@ -34,7 +34,8 @@ struct RaftLeading: Sendable {
     struct Read: Sendable {
         var context: UInt64
         var index: UInt64
-        /// The first heartbeat round begun after the read was requested, which can confirm it.
+        /// The heartbeat round that can confirm this read: the first to begin after the read's
+        /// request.
         var round: UInt64
     }
 
@@ -46,7 +47,7 @@ struct RaftLeading: Sendable {
     var progress: [NodeID: Progress] = [:]
     /// The current heartbeat round; replies echo it.
     var round: UInt64 = 0
-    /// When the last heartbeat round began; `quiescence` is the idle time that it announced.
+    /// When the last heartbeat round began, and for how long it said that the leader may be silent.
     var roundBegan: Instant
     var quiescence: Duration = .zero
     /// When the next heartbeat round must start, so that batched reads are confirmed in time.

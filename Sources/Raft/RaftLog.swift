@@ -30,7 +30,7 @@ package struct RaftSnapshot: Hashable, Sendable {
 struct RaftLog {
     private(set) var snapshot: RaftSnapshot
     private var entries: [RaftEntry]
-    /// For each entry, the total size of the log up to its end, compacted entries included.
+    /// The running total of entry sizes, one element per entry; totals include compacted entries.
     private var endsBytes: [UInt64]
     /// The total size of the compacted entries.
     private var compactedSizeBytes: UInt64 = 0

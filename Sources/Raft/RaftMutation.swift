@@ -10,9 +10,9 @@ package enum RaftMutation: String, MutationSwitch {
     case votesTwice
     /// Sends its vote before the vote is on disk.
     case votesBeforeDisk
-    /// As the only voter, becomes leader before its own vote is on disk.
+    /// Lets a sole voter become leader before its vote for itself is on disk.
     case leadsOnUnwrittenVote
-    /// Begins a term without asking first whether it could win (thesis §9.6).
+    /// Makes a node start an election without a pre-vote (thesis §9.6).
     case skipsPreVote
     /// Counts grants of an earlier round of pre-votes.
     case countsStalePreVotes
@@ -31,9 +31,10 @@ package enum RaftMutation: String, MutationSwitch {
     case countsUnpersisted
     /// Acknowledges entries before they are on disk.
     case answersBeforeDisk
-    /// Acknowledges its whole log instead of the part that was compared with the leader's.
+    /// Makes a follower acknowledge its whole log, not only the part checked against the leader's.
     case answersLastIndex
-    /// Adopts the leader's commit index even for entries not yet matched with the leader's log.
+    /// Makes a follower adopt the leader's commit index even for entries that it has not checked
+    /// against the leader's log.
     case commitsUnchecked
     /// Truncates its log after every append, even a stale duplicate.
     case truncatesAlways
@@ -42,7 +43,8 @@ package enum RaftMutation: String, MutationSwitch {
 
     // MARK: Snapshots
 
-    /// Keeps its log after a snapshot that conflicts with it (paper §7).
+    /// Makes a node keep its log after installing a snapshot that conflicts with the log (paper
+    /// §7).
     case keepsLogBehindSnapshot
     /// Puts the parts of two leaders' snapshots together.
     case mixesSnapshots
@@ -57,7 +59,8 @@ package enum RaftMutation: String, MutationSwitch {
     case skipsJoint
     /// Counts one majority over the union of a joint configuration's voters.
     case countsJointAsOne
-    /// Stops campaigning as soon as its removal is in its log, even if uncommitted (thesis §4.2.2).
+    /// Makes a node stop running for leader as soon as its log contains its own removal, even if
+    /// that is uncommitted (thesis §4.2.2).
     case leavesTooEarly
     /// Makes learners voters before they have caught up (thesis §4.2.1).
     case promotesAtOnce

@@ -11,7 +11,7 @@ package enum RaftEvent: Sendable {
     /// With `canWait`, a member with appends in flight gets the command only with its next append.
     /// This batches appends and writes (thesis §10.2.2).
     case propose([UInt8], context: UInt64, canWait: Bool = false)
-    /// The leader should change the voters to these; ignored while another change is under way.
+    /// Asks the leader to change the set of voters; ignored while another change is under way.
     case proposeMembers(voters: [NodeID])
     /// Requests the index for a linearizable read; answered by `readReady` or `readDropped`.
     ///

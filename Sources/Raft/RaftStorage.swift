@@ -6,7 +6,8 @@ package struct RaftHardState: Hashable, Sendable {
     package var term: UInt64
     /// The node's vote in the current term.
     package var vote: NodeID?
-    /// The index of the entry that removed this node as a voter, once known to be committed.
+    /// The index of the log entry that removed this node as a voter; 0 until that entry is known to
+    /// be committed.
     ///
     /// Until then the node may still be needed as a candidate; see `RaftEngine.mayCampaign`.
     package var leftAtIndex: UInt64 = 0

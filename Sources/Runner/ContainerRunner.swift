@@ -181,7 +181,7 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Adopts an earlier daemon's containers, and starts reporting their events.
     ///
-    /// Orphaned files are removed, large layers in the background.
+    /// This also removes orphaned files; large writable layers are removed in the background.
     package func recover() -> [AdoptedContainer] {
         janitor.removeOrphans()
         let ids = janitor.containers
@@ -258,7 +258,8 @@ package final class ContainerRunner: @unchecked Sendable {
         }
     }
 
-    /// Measures all running containers on a thread of its own; calls `handler` only if any runs.
+    /// Measures all running containers in the background; `handler` is not called if none is
+    /// running.
     package func measureAll(_ handler: @escaping @Sendable ([MeasuredUse]) -> Void) {
         let ids = table.running()
         meter.measure(ids.map(paths), by: runtime.processes.cgroups, on: pool) { [self] in
@@ -291,9 +292,9 @@ package final class ContainerRunner: @unchecked Sendable {
         return try await ports.connect(to: port, in: paths(id))
     }
 
-    /// Stores an ended container's log and outputs in the blob store; returns at once.
+    /// Stores an ended container's log and outputs in the blob store, in the background.
     ///
-    /// The handler is called in every case. Later commands for the container wait for it.
+    /// The handler is always called. Later commands for the container wait until storing is done.
     package func storeOutputs(
         of id: ContainerID, _ files: TaskFiles?,
         _ handler: @escaping @Sendable (AttemptOutputs) -> Void
@@ -322,10 +323,10 @@ package final class ContainerRunner: @unchecked Sendable {
         checkpoints.store(paths(id), request, on: queue, handler)
     }
 
-    /// Stores the current files of a container's `/work`; returns at once.
+    /// Stores the current files of a container's `/work` in the background.
     ///
-    /// It stores everything at or below `path`; without a path, the outputs so far. With
-    /// `isLending`, a kept folder is served through `lentTrees` instead of being stored.
+    /// The snapshot covers everything at or below `path`, or the outputs so far if `path` is `nil`.
+    /// With `isLending`, a kept folder is served through `lentTrees` instead of being stored.
     package func snapshot(
         of id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool = false,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
@@ -423,7 +424,8 @@ package final class ContainerRunner: @unchecked Sendable {
         checkpoints.begin(paths)
         workers.begin(paths)
         tell.yield((id, .started))
-        // A short program's exit file may have been seen before the start was reported.
+        // Check for the exit file again, since a short-lived program may have exited before its
+        // start was reported.
         if Files.exists(paths.exitFile) { handle(.exitFileAppeared, id) }
     }
 

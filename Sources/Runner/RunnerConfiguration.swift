@@ -16,7 +16,7 @@ package struct RunnerConfiguration: Sendable {
     package var launcher: String
     /// The process that ends containers when the node's lease ends.
     package var guardProgram: String
-    /// The path of `magpie-chunk`; without it, the node declines chunks that need it.
+    /// The path of `magpie-chunk`; if `nil`, the node declines chunks that need that program.
     package var chunkProgram = try? Programs.own("magpie-chunk")
     /// The path of the `client` program that is mounted into tasks; `nil` if not installed.
     package var clientProgram = try? Programs.own("client")
@@ -76,9 +76,11 @@ package struct RunnerConfiguration: Sendable {
     static let chunkLogSizeBytesMax: UInt64 = 1 << 30
     /// The smallest log size limit that an operator can set, in bytes.
     package static let logSizeBytesMin: UInt64 = 256 << 10
-    /// The extra bytes that a log keeps for an expected follower that may never connect.
+    /// How many extra bytes a log may keep for a client that is expected to follow it, but has not
+    /// connected yet.
     static let logAwaitedSizeBytesMax: UInt64 = 24 << 20
-    /// The free disk bytes needed before a log may exceed its size limit; well above disk-full.
+    /// The free disk space, in bytes, required for a log to exceed its size limit; this is well
+    /// above the level at which the disk counts as full.
     static let logRoomBytesMin: UInt64 = 256 << 20
 
     /// Finds the programs on the PATH, and picks the usual directories.
@@ -106,7 +108,8 @@ package struct RunnerConfiguration: Sendable {
         runDirectory = RunnerConfiguration.runDirectory(for: dataDirectory)
     }
 
-    /// A log's size limit in bytes: the per-task limit times its array members, up to a cap.
+    /// A log's size limit in bytes: the per-task limit multiplied by the number of array members
+    /// that share the log, up to a cap.
     func logSizeBytesMax(memberCount: Int?) -> UInt64 {
         let shares = min(logSizeBytesMax, Self.chunkLogSizeBytesMax) * UInt64(memberCount ?? 1)
         return max(logSizeBytesMax, min(shares, Self.chunkLogSizeBytesMax))

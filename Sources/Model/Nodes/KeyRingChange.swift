@@ -46,7 +46,8 @@ package struct KeyRingChange: Hashable, Sendable {
 
 /// The permanent removal of nodes from the cluster.
 ///
-/// It invalidates their signatures, and the admissions they sponsored of nodes not in `spared`.
+/// The evicted nodes' signatures become invalid. So do the admissions that they sponsored, except
+/// for the nodes in `spared`.
 package struct Eviction: Hashable, Sendable {
     /// The evicted nodes, sorted: the one that the operator named and, with a cascade, the nodes
     /// that it sponsored.

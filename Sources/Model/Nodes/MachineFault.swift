@@ -4,9 +4,10 @@ package struct MachineFault: Hashable, Sendable {
     package enum Kind: UInt8, CaseIterable, Sendable {
         /// The machine no longer has the address that the node advertises.
         case addressLost = 1
-        /// Peers cannot connect to the node's port; `subject` is its firewall program.
+        /// Peers cannot connect to the node's port; `subject` names the node's firewall program.
         case portClosed = 2
-        /// Peers cannot connect to the node's ports for ranks; `subject` is its firewall program.
+        /// Peers cannot connect to the ports that the node uses for ranks; `subject` names the
+        /// node's firewall program.
         case rankPortsClosed = 3
         /// The node cannot connect to a peer's port; `subject` is the peer's short ID.
         case peerClosed = 4

@@ -8,7 +8,8 @@ package struct NodeDrain: Hashable, Sendable {
     package var isForced = false
     /// When the drain began, by the node's clock.
     package var since: WallTime?
-    /// When running tasks are moved off the node, by its clock; `nil` lets them finish.
+    /// When the node's running tasks will be moved elsewhere, by the node's clock; `nil` lets them
+    /// finish.
     package var deadline: WallTime?
     /// The operator's reason for the drain; empty if none was given.
     package var reason = ""

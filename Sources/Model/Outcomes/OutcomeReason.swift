@@ -35,10 +35,10 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         self.init(stored: Self.plain(text, Self.sizeBytesMax))
     }
 
-    /// Makes a reason; its text is shortened to make room for the outputs.
+    /// Encodes a reason, truncating `text` if needed to leave room for `outputs`.
     ///
-    /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. Remarks get
-    /// the space that is left.
+    /// NUL bytes separate the fields, so those in `text` are replaced; otherwise a task could forge
+    /// outputs. Remarks get whatever space is left.
     package init(
         _ text: String, outputs: AttemptOutputs = AttemptOutputs(), start: CheckpointStart? = nil,
         rankZero: FencingToken? = nil, cancels: FinalCancels? = nil, gpus: GPUUsage? = nil
@@ -118,9 +118,9 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
     }
 
-    /// The token of rank 0's claim, identifying the attempt in which a rank ran.
+    /// The fencing token of rank 0's claim, which identifies the attempt that a rank belonged to.
     ///
-    /// The whole task's outcome also has this token if all ranks reported their end in that
+    /// It is also set in the outcome of the whole task, if every rank reported its exit in that
     /// attempt.
     package var rankZero: FencingToken? {
         guard let field = fields.last(where: { $0.first == UInt8(ascii: "z") }) else { return nil }
@@ -130,20 +130,23 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return FencingToken(generation: generation, index: index)
     }
 
-    /// The array members counted as canceled; only in a stopped array's outcome, since 0.4.0.
+    /// The array members that count as canceled; set only in a stopped array's outcome, and only by
+    /// version 0.4.0 or later.
     package var cancels: FinalCancels? {
         fields.last { $0.first == UInt8(ascii: "k") }
             .flatMap { FinalCancels(text: String(decoding: $0.dropFirst(), as: UTF8.self)) }
     }
 
-    /// The attempt's GPU usage; `nil` also if it did not fit in the stored reason.
+    /// The attempt's GPU usage; `nil` if none was recorded, or if the stored reason had no room for
+    /// it.
     package var gpus: GPUUsage? {
         fields.last { $0.first == UInt8(ascii: "g") }.flatMap {
             GPUUsage(field: String(decoding: $0.dropFirst(), as: UTF8.self))
         }
     }
 
-    /// Makes a lost attempt's reason from `text` and this reason's `start` and `rankZero`.
+    /// Returns a reason for a lost attempt, with the message `text`; only `start` and `rankZero`
+    /// are copied from `self`.
     package func lost(_ text: String) -> OutcomeReason {
         OutcomeReason(text, start: start, rankZero: rankZero)
     }

@@ -25,7 +25,8 @@ package struct RankSpec: Hashable, Sendable {
     package var hasLauncher: Bool
     /// This rank's task and number; `nil` for rank 0.
     package var part: Part?
-    /// Where all ranks run; only in the spec that a container is created from, and never encoded.
+    /// The ranks' claims and addresses; set only in the spec that a container is created from, and
+    /// never encoded.
     package var roster: Roster?
 
     /// The numbers of nodes that a task may ask for.

@@ -20,9 +20,11 @@ package struct ScheduleSpec: Hashable, Sendable {
     package var deadline: Duration?
     /// The local time of submission; run 1 is the first cron match after it.
     package var start = LocalMinute(0)
-    /// The time from which a run fires twice if its local time repeats because clocks are set back.
+    /// From this time on, a local time that occurs twice because clocks are set back triggers two
+    /// runs.
     ///
-    /// `nil` means never. The node sets it at submission. It needs `FeatureLevel.release3`.
+    /// `nil` means never. The node sets this at submission, if the cluster has
+    /// `FeatureLevel.release3`.
     package var repeatsAfter: WallTime?
 
     /// The longest cron expression, in bytes.

@@ -8,7 +8,8 @@ package struct ExecOutputBuffer: Sendable {
 
     /// The buffer's capacity; the program blocks when it is full.
     package static let sizeBytesMax = 256 << 10
-    /// The most buffered pieces before the program blocks; switching output streams starts a piece.
+    /// The maximum number of buffered pieces of output, at which the program blocks; each switch
+    /// between stdout and stderr starts a new piece.
     package static let runsMax = 4_096
 
     /// Makes an empty buffer.

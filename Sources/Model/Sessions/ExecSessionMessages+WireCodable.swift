@@ -173,8 +173,8 @@ extension ExecSessionReply: WireCodable {
             guard let refusal = ExecSessionRefusal(rawValue: try reader.byte()), refusal != .noInput
             else { throw .malformed }
             let text = try reader.string(max: ExecSessionReply.textSizeBytesMax)
-            // Older releases have no code for `noInput`, so it is sent as `gone` with "input" in
-            // the text.
+            // Older releases have no code for `noInput`, so it is encoded as `gone`, with the word
+            // "input" in the message.
             self = .refused(
                 refusal == .gone && ReleasedError.noInput.isSaid(by: text) ? .noInput : refusal,
                 text)

@@ -1,4 +1,4 @@
-/// One change to a node's durable store; the store is an ordered map per space.
+/// One change to a node's durable store, which holds an ordered map for each `DurableSpace`.
 package enum DurableWrite: Hashable, Sendable {
     /// Sets the value of a key.
     case put(DurableSpace, key: [UInt8], value: [UInt8])

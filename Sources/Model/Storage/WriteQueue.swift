@@ -72,7 +72,8 @@ package struct WriteQueue: Sendable {
             case .write(let write): batch.append(write)
             case .resume(let number):
                 guard batch.isEmpty else { break scan }
-                // A resume for an earlier failure does not clear a later one.
+                // A request to resume clears only the failure that it refers to, not a later
+                // failure.
                 if failure?.number == number { failure = nil }
             }
             taken += 1

@@ -10,7 +10,8 @@ package struct Dependency: Hashable, Sendable {
         case failure = 3
         /// The parent has started or ended; for an array, every chunk has.
         case start = 4
-        /// The parent array ended; array member N runs only if the parent's member N succeeded.
+        /// The parent array has ended; the dependent array's member N runs only if the parent's
+        /// member N succeeded.
         case member = 5
 
         /// Whether a parent with this outcome lets the dependent start.
@@ -29,7 +30,8 @@ package struct Dependency: Hashable, Sendable {
     package var birth: BirthDot?
     /// The condition that the parent task must meet before the dependent task starts.
     package var condition: Condition
-    /// The path in the parent's outputs that becomes an input; empty for all, `nil` for none.
+    /// The path within the parent's outputs that the dependent task gets as input; an empty path
+    /// selects all outputs, and `nil` selects none.
     package var upload: String?
 
     /// The most dependencies of one task.

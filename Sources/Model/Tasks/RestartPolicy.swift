@@ -47,7 +47,8 @@ package struct AttemptCount: Hashable, Sendable {
         self.failures = failures
     }
 
-    /// Returns the counts updated for an attempt's `end`; unchanged if it never ran (`nil`).
+    /// Returns the counts after an attempt that ended with `end`; `nil` means that the attempt
+    /// never ran, and changes nothing.
     package func next(after end: AttemptEnd?) -> AttemptCount {
         guard let end else { return self }
         return AttemptCount(

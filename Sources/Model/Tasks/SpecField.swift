@@ -1,8 +1,8 @@
 /// A tagged field of a `TaskSpec`, with its encoding on the wire and on disk.
 ///
 /// See `TaskSpec.fields` and `ContainerOptions.fields`. Never reuse a tag: a field whose meaning
-/// changes gets a new one. From 20 on, use an even tag if a node that does not know the field must
-/// not run the task, and an odd tag if it may ignore the field.
+/// changes gets a new one. From tag 20 on, parity tells older nodes how to treat an unknown field:
+/// if even, they must not run the task; if odd, they may ignore the field.
 struct SpecField: Sendable {
     typealias Property<Value> = WritableKeyPath<TaskSpec, Value>
 

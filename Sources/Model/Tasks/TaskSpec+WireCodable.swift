@@ -21,7 +21,7 @@ extension TaskSpec: WireCodable {
     }
 
     private func encodeKnownFields(into content: inout ByteWriter) {
-        // Most tasks set no container option, and encoding is on the daemon's hot path.
+        // Skip the container options if none is set, as in most tasks: encoding is on a hot path.
         let fields = options == ContainerOptions() ? TaskSpec.taskFields : TaskSpec.allFields
         withUnsafePointer(to: self) { spec in
             for field in fields { field.write(spec, &content) }

@@ -18,7 +18,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var volumes: [VolumeMount] = []
     /// When the task is run again.
     package var restart: RestartPolicy = .onNodeLoss
-    /// The limit (1 or more) on attempts of any outcome; `nil` leaves it to the restart policy.
+    /// The maximum number of attempts (1 or more), whatever their outcomes; if `nil`, only the
+    /// restart policy limits them.
     package var attemptsMax: UInt32?
     /// What happens when the task's node is cut off from the lock.
     package var onPartition: PartitionPolicy = .rerun
@@ -38,7 +39,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var labels: [String] = []
     /// The task's files in `/work`; `nil` if it has no `/work`.
     package var files: TaskFiles?
-    /// The client's paths to the folder sent as `/work`; the container symlinks them to `/work`.
+    /// The paths of the uploaded folder on the client's machine; in the container, each is a
+    /// symlink to `/work`.
     package var localPaths: [String] = []
     /// The submitter's home path; folders uploaded from it are symlinked into the task's home.
     package var localHome: String?
@@ -49,7 +51,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var homePaths: [String] = []
     /// The submitter's `HOME`, if that is a link to `localHome`.
     package var homeLink: String?
-    /// The generation of the persistent `~/.cache`: a higher one starts empty; `nil` for no cache.
+    /// The version of the persistent `~/.cache` to use, or `nil` for no cache; raising the version
+    /// starts an empty cache.
     package var cacheGeneration: UInt32?
     /// The variables in `environment` that the client added itself; they are not secret.
     package var localVariables: [String] = []
@@ -77,13 +80,15 @@ package struct TaskSpec: Hashable, Sendable {
     package var arrayRole: ArrayRole?
     /// Whether a `{}` argument becomes the array member's index, if the array has no entries.
     package var hasIndexArgument = false
-    /// Whether an array's `{}` placeholder is also replaced inside arguments without white space.
+    /// Whether an array's `{}` placeholder is also replaced where it is only part of an argument,
+    /// provided that the argument has no white space.
     package var replacesInWords = false
     /// The `NAME=VALUES` settings of an array's `Grid`.
     package var grid: [String] = []
     /// The tasks that this task waits for.
     package var dependencies: [Dependency] = []
-    /// The earlier arrays that this one retries, oldest first; only those with output files.
+    /// The earlier arrays that this array retries, oldest first; arrays without output files are
+    /// left out.
     package var retried: [RetriedArray] = []
     /// The submitting Unix user or API token name; `nil` if an older version accepted the task.
     package var submitter: String?

@@ -67,10 +67,10 @@ package final class BlobClient: Sendable {
         }
     }
 
-    /// Asks a node for a TCP connection to a task that it runs; the caller must close the
-    /// connection.
+    /// Opens a TCP connection to a task through the node that runs the task; the caller must close
+    /// the connection.
     ///
-    /// - Throws: `ForwardReply` if the node refuses, and `BlobTransferError`.
+    /// - Throws: `ForwardReply` if the node refuses, or else `BlobTransferError`.
     func forward(
         _ request: ForwardRequest, to address: PeerAddress, of node: NodeID, on loop: any EventLoop
     ) async throws -> ForwardLink {

@@ -35,7 +35,7 @@ actor BlobConnectionPool {
         return found.socket
     }
 
-    /// Notes that a connection is in use; closes it if the pool is closed.
+    /// Marks a connection as in use; if the pool is already closed, closes the connection.
     func lend(_ socket: BlobSocket) {
         if isClosed { socket.close() } else { inUse[ObjectIdentifier(socket)] = socket }
     }

@@ -168,7 +168,7 @@ final class BlobServer: Sendable {
         let id = ObjectIdentifier(socket)
         forwarded.withLock { $0[id] = socket }
         defer { forwarded.withLock { $0[id] = nil } }
-        // The socket is not in `peers` if it was displaced, or the server is closed.
+        // Give up if the socket was dropped to make room for another, or if the server is closed.
         guard peers.withLock({ $0?.removeValue(forKey: id) }) != nil else { return }
         await forwardHandler.withLock { $0 }?(request, ForwardLink(socket: socket))
     }
@@ -212,7 +212,8 @@ final class BlobServer: Sendable {
         }
     }
 
-    /// The write size: a power of two that keeps all connections within `sendingSizeBytesMax`.
+    /// The bytes per socket write: a power of two, small enough that the writes of all connections
+    /// together fit in `sendingSizeBytesMax`.
     private var pieceSizeBytes: Int {
         let share = context.limits.sendingSizeBytesMax / max(1, count)
         var sizeBytes = context.limits.pieceSizeBytesMax

@@ -1,6 +1,7 @@
 import NIOCore
 
-/// Routes a new stream by its first bytes: TLS continues, and `BlobPreamble` goes to `handOver`.
+/// Routes a new stream by its first bytes: a TLS stream passes through, and a stream that starts
+/// with `BlobPreamble` goes to `handOver`.
 ///
 /// Any other stream is closed at once, without a reply.
 ///

@@ -24,10 +24,10 @@ package struct StreamLimits: Sendable {
     package var unauthenticatedTime: TimeAmount = .seconds(10)
     /// How long sent data may stay unacknowledged before the connection is closed.
     ///
-    /// The next frame then reconnects. Without this timeout, TCP could wait two minutes to
-    /// retransmit after a long outage, and the lease, renewed over streams, would lapse after 20 s.
-    /// The value allows five tries, enough for 20% packet loss. It also disconnects a frozen peer
-    /// whose receive buffer is full.
+    /// Sending the next frame then opens a new connection. Without this timeout, TCP could wait two
+    /// minutes to retransmit after a long outage, while the lease, which is renewed over TCP,
+    /// lapses after 20 s. The value allows five tries, enough for 20% packet loss. The timeout also
+    /// disconnects a frozen peer whose receive buffer is full.
     package var lossTime: TimeAmount = .seconds(5)
     /// How long a connection that this node does not use stays open.
     package var idleTime: TimeAmount = .minutes(3)

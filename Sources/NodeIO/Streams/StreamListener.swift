@@ -3,7 +3,8 @@ import Gossip
 import Model
 import NIOCore
 
-/// Manages incoming connections, and sends over those whose peer announced its listening address.
+/// Manages incoming connections, and reuses a connection for sending once its peer has announced a
+/// listening address.
 ///
 /// Everything happens on the transport's event loop.
 final class StreamListener: @unchecked Sendable {
@@ -102,7 +103,7 @@ final class StreamListener: @unchecked Sendable {
                 deliver: { [self] in heard($0, on: id) }))
     }
 
-    /// Gives the blob server a duplicate of the socket, which outlives this channel.
+    /// Hands a connection to the blob server, as a duplicate socket that outlives the NIO channel.
     private func handOver(
         _ id: HandshakeLedger.ID, alreadyRead bytes: ByteBuffer, as identity: StreamIdentity
     ) {

@@ -124,7 +124,8 @@ package final class Descriptor: @unchecked Sendable {
         }
     }
 
-    /// Waits for some bytes, or reads at an offset; `nil` at EOF or on an error.
+    /// Reads up to `countMax` bytes, at `offset` if given, waiting until some are available; `nil`
+    /// at EOF or on an error.
     package func read(atMost countMax: Int = partSizeBytes, at offset: Int? = nil) -> [UInt8]? {
         let bytes = [UInt8](unsafeUninitializedCapacity: countMax) { buffer, count in
             count =

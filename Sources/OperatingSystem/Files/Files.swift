@@ -4,7 +4,7 @@ package import Model
 
 /// File operations by path, with errors that name the file.
 package enum Files {
-    /// The kernel's boot ID; after a reboot, unflushed writes may have been lost.
+    /// The kernel's boot ID, used to detect a reboot, which may have lost unflushed writes.
     package static let bootID = text("/proc/sys/kernel/random/boot_id") ?? "unknown"
 
     /// Whether something is at a path.
@@ -39,7 +39,7 @@ package enum Files {
         target(path).map { $0.st_mode & 0o777 }
     }
 
-    /// The user who owns `path`, or the link itself if it is one.
+    /// The UID that owns `path`; a symlink is not followed.
     package static func owner(ofEntry path: String) -> UInt32? { status(path)?.st_uid }
 
     /// A symbolic link's target; `nil` when the path is not a link.

@@ -35,7 +35,7 @@ package struct Invocation {
     package var group = Group.callers
     /// The signals that the child ignores; all others have their default action.
     package var ignoredSignals = IgnoredSignals.callers
-    /// The signal that the child gets when its starting thread ends; 0 for none.
+    /// The signal that the child gets when the thread that spawned it exits; 0 for none.
     package var parentDeathSignal: Int32 = 0
     /// The child's soft resource limits by `RLIMIT_` number, capped at the hard limits.
     package var softLimits: [(resource: Int32, value: UInt64)] = []

@@ -17,7 +17,7 @@ package struct ProgramResult: Sendable {
     private static let witnessGrace: Duration = .milliseconds(500)
     /// A tool's timeout; long, since a package manager may download a large environment.
     private static let toolTimeMinutesMax = 60
-    /// The most bytes of output read from a tool; it allows 130 per entry of a maximum-size tree.
+    /// The limit on a tool's output, in bytes; enough for 130 bytes per entry of the largest tree.
     private static let toolOutputSizeBytesMax = 256 << 20
     private static let lineSizeBytesMax = 1_000
 

@@ -2,7 +2,8 @@ import Glibc
 
 /// Looks up users and groups through NSS; every call may block.
 package enum NameService {
-    /// The largest entry, in bytes; a group's entry lists all its members.
+    /// The size limit for a passwd or group entry, in bytes; large, since a group's entry lists all
+    /// its users.
     private static let entrySizeBytesMax = 16 << 20
 
     /// The name and the home folder of a user.

@@ -32,6 +32,6 @@ package struct RootlessUser: Hashable, Sendable {
     /// Whether tasks can have other users than root.
     package var hasOtherUsers: Bool { users.count > 1 && groups.count > 1 }
 
-    /// A text that identifies the ID maps; files unpacked under other maps must be unpacked again.
+    /// A fingerprint of the UID and GID maps; if it changes, files must be unpacked again.
     package var mark: String { "\(users.words), \(groups.words)" }
 }

@@ -30,7 +30,8 @@ extension CommonAction {
                 + "the other nodes")
     }
 
-    /// A peer has changes under this node's ID that this node never made.
+    /// The warning that a peer holds task changes which carry this node's ID, but which this daemon
+    /// never made.
     package static let foreignChanges = CommonAction.notice(
         .warning,
         "a peer has task changes under this node's ID that this daemon never made (a copied data "

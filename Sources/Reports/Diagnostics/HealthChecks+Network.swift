@@ -5,7 +5,7 @@ import Messaging
 extension HealthChecks {
     /// Reports that only some nodes have `--allow-host-network`.
     ///
-    /// A node without the option can't run Slurm jobs submitted through a node that has it.
+    /// Slurm jobs that are submitted through those nodes cannot run on the others.
     var mixedHostNetwork: Finding? {
         let all = workers.filter { $0.metadata.report != nil }
         let closed = all.filter { !NodeAbilities.allowsHostNetwork($0.metadata) }.map(\.name)

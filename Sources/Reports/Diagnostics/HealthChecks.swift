@@ -298,8 +298,8 @@ package struct HealthChecks {
 
     /// The remedy for a node's problem.
     ///
-    /// While the lock is down, a node that lost its vote is told to keep its data directory, which
-    /// may be the last copy.
+    /// If the node lost its right to vote and the lock is down, the advice is to keep the node's
+    /// data directory, which may hold the last copy of the cluster's state.
     private func remedy(for trouble: NodeTrouble, on name: String) -> String? {
         guard trouble == .voteLost, !isLockWorking else { return trouble.remedy(on: name) }
         return
@@ -337,7 +337,8 @@ package struct HealthChecks {
         "\(list(nodes)) \(nodes.count == 1 ? "is" : "are")"
     }
 
-    /// The NODE argument of a suggested command: the name, or the ID if the name is shared.
+    /// The NODE argument for a suggested command: the node's name, or its ID if the name is not
+    /// unique; the placeholder `NODE` if there are several nodes.
     private func argument(_ nodes: [MemberInfo]) -> String {
         guard nodes.count == 1, let only = nodes.first else { return "NODE" }
         return members.count { $0.name == only.name } == 1 ? only.name : "\(only.id)"

@@ -67,8 +67,10 @@ package struct AttemptStatus: Hashable, Sendable {
     package var node: NodeID
     /// The claiming node's name, if known.
     package var nodeName: String?
-    /// The attempt's phase; also `lost` if a later attempt began, or the task ended, before its
-    /// node reported an end.
+    /// The attempt's phase.
+    ///
+    /// An attempt that has reported no outcome shows as `lost` once a later attempt begins or the
+    /// task ends.
     package var phase: AttemptRow.Phase
     /// The process's exit, once there is one.
     package var exit: ExitStatus?

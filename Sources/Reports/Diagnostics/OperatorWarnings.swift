@@ -19,7 +19,8 @@ package struct OperatorWarnings: Sendable {
     private(set) var namesakes: [NodeID: Bool] = [:]
     private var reportedProfiles: Set<TimingProfile> = []
     private var isAdmissionLimitReported = false
-    /// Failed writes since the last warning, and the earliest time for the next one.
+    /// The number of failed writes since the last disk warning, and when another warning is
+    /// allowed.
     private var diskFailures = 0
     private var nextDiskWarning: Instant?
 
@@ -94,15 +95,17 @@ package struct OperatorWarnings: Sendable {
         return .notice(.error, "this node can no longer vote: \(cause)\(advice)")
     }
 
-    /// Records whether `member` has this node's name, to warn once that member sends a message.
+    /// Records whether `member` has the same name as this node.
     ///
-    /// A silent member may just be this machine's old identity, from before a disk loss.
+    /// The warning waits until `member` sends a message, since a silent node may just be this
+    /// machine's old identity, from before a disk loss.
     private mutating func trackName(of member: MemberInfo) {
         let isNamesake = member.id != node && member.name == name
         namesakes[member.id] = isNamesake ? namesakes[member.id] ?? false : nil
     }
 
-    /// Warns if a member has another `--profile`: shorter timeouts may declare a slow peer dead.
+    /// Warns if a peer uses a different `--profile`, since the node with the shorter timeouts may
+    /// declare a slow peer dead.
     private mutating func checkProfile(of member: MemberInfo) -> [CommonAction] {
         guard let theirs = member.metadata.profile, member.id != node, member.state == .alive,
             theirs != profile, reportedProfiles.insert(theirs).inserted

@@ -6,13 +6,14 @@ package import Model
 import Scheduling
 import Table
 
-/// The status of a paused attempt; to peers, an attempt on a powered-off node looks the same.
+/// The status of a paused attempt, which peers cannot tell from an attempt on a powered-off node.
 package struct PauseStatus: Hashable, Sendable {
     /// The name of the attempt's node.
     package var node: String
-    /// When the attempt was frozen; accurate to a few seconds on other nodes.
+    /// When the attempt was frozen; nodes other than its holder know this only to a few seconds.
     package var since: WallTime
-    /// When the attempt will be dropped; `nil` if it waits indefinitely, or no leader is timing it.
+    /// When the paused attempt's claim will be dropped; `nil` if the cluster waits indefinitely, or
+    /// if the lock has no leader to time the wait.
     package var until: WallTime?
     /// Whether the task restarts once its paused claim is dropped, rather than ending as lost.
     package var startsOver: Bool
@@ -89,7 +90,8 @@ struct PauseReport {
             node: holder.name, since: clock.time(at: since),
             startsOver: task.spec.runsAgain(after: .loss, count), isHere: own != nil)
         guard let absence else { return status }
-        // A new leader times the holder's absence only from its election; the pause may be older.
+        // A new leader counts the holder's absence only from the election, so the pause may have
+        // begun earlier.
         if let silence = lock.silence(of: row.node) {
             status.since = clock.time(at: min(absence, silence + lock.leaseLength))
         }

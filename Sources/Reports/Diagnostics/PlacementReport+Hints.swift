@@ -23,7 +23,8 @@ extension PlacementReport {
         return wait
     }
 
-    /// The head job that submitted the waiting task, if it is on a node that could run that task.
+    /// The head job that submitted the waiting task, if the head job occupies a node that could run
+    /// the waiting task.
     private func headTask(in table: TaskTable) -> TaskID? {
         guard let head = record.spec.submittingTask else { return nil }
         return reachable.lazy.filter { obstacles(on: $0).isEmpty }

@@ -6,7 +6,7 @@ import Model
 import Scheduling
 import Table
 
-/// Explains why each member is not running a task, stating only what this node can know.
+/// Explains for each node why it is not running a task, stating only what this node can know.
 struct PlacementReport {
     /// The most node names listed in one message.
     private static let namesMax = 4
@@ -58,7 +58,8 @@ struct PlacementReport {
         if let wait = missingLabel { return wait }
         let summary = ObstacleSummary(nodes)
         let dead = members.filter {
-            // Don't suggest a dead node if the task needs system files: they can't be checked.
+            // If the task needs system files, do not suggest starting a dead node, since its files
+            // cannot be checked.
             $0.state == .dead && isConfirmed($0) && lasting(on: $0).isEmpty
                 && record.spec.hostFiles.isEmpty
         }
@@ -115,7 +116,8 @@ struct PlacementReport {
                 + (restart.map { "; or \($0)" } ?? ""))
     }
 
-    /// The remedy for a GPU model that no node's labels match; `nil` if no node has GPUs.
+    /// The remedy for a task that asks for a GPU model which no node advertises; `nil` if no node
+    /// has GPUs.
     private var modelRemedy: String? {
         let known = Set(reachable.flatMap(\.labels)).filter { $0.hasPrefix(GPULabel.prefix) }.map {
             String($0.dropFirst(GPULabel.prefix.count))
@@ -156,7 +158,8 @@ struct PlacementReport {
     private func roomOrTurn(among candidates: [NodeStatus]) -> WaitReason {
         let open = candidates.filter { shortage(on: $0) == nil }
         let local = candidates.first { $0.id == node }
-        // Mention a shortage that this node does not advertise, since peers may have one too.
+        // Mention a shortage that this node has but does not advertise: peers that seem to have
+        // room may have the same shortage.
         let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
         let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
         guard !open.isEmpty else {
@@ -250,7 +253,7 @@ struct PlacementReport {
         return troubles(of: member)?.first(where: \.isShortage).map { "the node \($0.predicate())" }
     }
 
-    /// The node's fault, if any, that says programs outside Magpie occupy GPUs the task waits for.
+    /// The node's `gpuBusy` fault (programs outside Magpie occupy GPUs), if the task needs GPUs.
     private func busyGPUs(on member: NodeStatus) -> MachineFault? {
         guard record.spec.resources.counts[ResourceCounts.gpu] > 0 else { return nil }
         return member.faults.first { $0.kind == .gpuBusy }
@@ -311,7 +314,7 @@ struct PlacementReport {
             ?? "the node has the task"
     }
 
-    /// What the holder is fetching for the task, as a phrase to follow its name.
+    /// What the claim's holder is fetching for the task, as a phrase to follow the holder's name.
     private func fetching(on holder: NodeID) -> String? {
         var needs: [String] = []
         if case .image(let name, _) = record.spec.rootfs { needs.append("the image \(name)") }
@@ -331,7 +334,8 @@ struct PlacementReport {
 
     private var missingInputs: String? { MissingInputs.obstacle(to: record)?.message }
 
-    /// Why a node cannot fetch the task's image, judging by this node's fetch or the last attempt.
+    /// Why a node cannot fetch the task's image, inferred from a failed fetch on this node or from
+    /// the task's last attempt.
     private func missingImage(on member: NodeID) -> String? {
         guard let image = record.spec.rootfs.imageDigest,
             member != node || !images.complete.contains(image)

@@ -7,8 +7,10 @@ import Table
 ///
 /// It scans the whole table, so only `client why` uses it, and task lists never do.
 struct QueuePosition {
-    /// A submitter whose dominant share is smaller than that of the task's submitter, with its
-    /// number of queued tasks of the same priority.
+    /// A competing submitter, with its number of queued tasks at the waiting task's priority.
+    ///
+    /// It goes first, because its dominant share is smaller than that of the waiting task's
+    /// submitter.
     private struct Rival {
         let name: String
         let share: Double
@@ -28,7 +30,8 @@ struct QueuePosition {
         of record: TaskRecord, _ table: TaskTable, _ arrays: TaskArrays, _ gate: StartGate,
         _ holders: HolderIndex, _ membership: Membership
     ) {
-        /// How many queued tasks a record counts as: 1, an array's queued members, 0 for a chunk.
+        /// How many queued tasks a record stands for: 1 for a plain task, the number of queued
+        /// members for an array, and 0 for a chunk.
         func waitingCount(_ record: TaskRecord) -> Int {
             guard record.state == .queued, !record.isCancelRequested, record.kind.owner == nil,
                 record.kind.hasState, !gate.holdsBack(record)

@@ -4,7 +4,7 @@ import Model
 import Scheduling
 import Table
 
-/// Explains how kept room and preemption affect a task's wait, from members' announcements.
+/// Explains how kept room and preemption delay a task, based on what the nodes advertise.
 struct RoomReport {
     /// The most names listed in one message.
     private static let namesMax = 4
@@ -35,7 +35,7 @@ struct RoomReport {
         return wait
     }
 
-    /// The task's wait reason if one of these nodes blocks it by keeping room for another task.
+    /// The task's wait reason if a node in `members` is keeping room for another task.
     func wait(behindRoomOn members: [NodeID]) -> WaitReason? {
         guard let other = members.lazy.compactMap(rival).first else { return nil }
         let keepers = members.filter { rival(on: $0)?.id == other.id }
@@ -73,7 +73,8 @@ struct RoomReport {
     /// Whether a member keeps room for the task.
     func keepsRoom(_ node: NodeID) -> Bool { kept(on: node) == owner }
 
-    /// The task for which `node` keeps room, unless this task outranks it or fits beside it.
+    /// The queued task whose kept room on `node` blocks the reported task; `nil` if the reported
+    /// task has a higher priority or both tasks fit.
     func rival(on node: NodeID) -> TaskRecord? {
         guard let other = kept(on: node).flatMap(table.record), other.id != owner,
             other.state == .queued,
@@ -97,7 +98,8 @@ struct RoomReport {
         node == membership.id ? favored?.task : membership.member(node)?.metadata.report?.keptRoom
     }
 
-    /// The aged priority of the task that `node` keeps room for; `.min` unless `node` is this node.
+    /// The priority, after aging, of the task that `node` keeps room for; it is known only for the
+    /// local node, and `.min` for peers.
     private func level(on node: NodeID) -> Int32 {
         favored.flatMap { node == membership.id ? Int32(clamping: $0.level) : nil } ?? .min
     }

@@ -113,7 +113,8 @@ extension AttemptRow {
 }
 
 extension CheckpointRegister {
-    /// The checkpoint warning to show; for a complete task, only a failed final checkpoint.
+    /// The checkpoint failure to warn of; for a completed task, only a failure of the final
+    /// checkpoint counts.
     ///
     /// A successful final checkpoint hides earlier failures, even if it found no changes.
     fileprivate func warning(of state: TaskState) -> CheckpointFailure? {

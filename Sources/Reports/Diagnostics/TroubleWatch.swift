@@ -13,7 +13,7 @@ package import Table
 /// An announcement costs gossip and a write on every node. So new problems are announced at the
 /// next housekeeping, but cleared ones wait for `holdTime`.
 package struct TroubleWatch: Sendable {
-    /// How long a node may lack a lease, as after a start, before that is a problem.
+    /// How long a node may be without a lease, for example at startup, before it reports a problem.
     static let leaseGrace: Duration = .seconds(10)
     /// How long a failed container creation or a rejected duplicate daemon stays reported as a
     /// problem; this is twice the longest backoff.
@@ -115,7 +115,8 @@ package struct TroubleWatch: Sendable {
         }
     }
 
-    /// Whether the node has no lease, or only an earlier daemon's, which allows no new claims.
+    /// Whether the node has no lease, or only a lease inherited from an earlier daemon, under which
+    /// it cannot claim tasks.
     private static func lacksUsableLease(
         _ lock: LockNode, _ lease: LeaseKeeper, _ lifecycle: Lifecycle, at now: Instant
     ) -> Bool { !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims }

@@ -33,7 +33,8 @@ package final class WaitReport {
     /// The reason for a cluster-wide lock outage, if any.
     let outage: WaitReason?
 
-    /// Captures the node's state; without `now`, the report omits the time left.
+    /// Captures the node's state; if `now` is `nil`, the report does not say how long waits will
+    /// last.
     package init(
         _ configuration: any ReportSettings, _ membership: Membership, _ lock: LockNode,
         _ table: TaskTable, _ content: ContentService, _ dispatcher: Dispatcher, _ clock: NodeClock,
@@ -131,7 +132,8 @@ package final class WaitReport {
             ?? doubt(about: record, placement)
     }
 
-    /// A task's status, with a wait reason if its record and the lock alone provide one.
+    /// A task's status; it includes a wait reason only if the task's record and the lock are enough
+    /// to determine the reason.
     package func status(of record: TaskRecord) -> TaskStatus {
         var status = StatusReport.task(record, membership)
         status.waitsFor = standingWait(of: record)?.reason
@@ -238,7 +240,8 @@ package final class WaitReport {
         return wait
     }
 
-    /// The wait reason if a queued task alone exceeds one of its submitter's limits.
+    /// The wait reason for a queued task that by itself needs more than its submitter's limits
+    /// allow.
     private func lowLimit(for placement: PlacementReport) -> WaitReason? {
         let record = placement.record
         guard record.state == .queued, placement.arrayObstacle == nil else { return nil }

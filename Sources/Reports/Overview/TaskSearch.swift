@@ -3,7 +3,7 @@ package import Table
 
 /// The criteria that select tasks for a task list.
 ///
-/// Matching reads only fields that every access role may see, so results leak no private data.
+/// A search uses only the fields that every access role may see, so results leak no private data.
 package struct TaskSearch: Hashable, Sendable {
     /// The states to match.
     package var states = Set(TaskState.allCases)

@@ -2,7 +2,7 @@ import Execution
 package import Model
 package import Table
 
-/// The attempts of tasks and array chunks that overlap a period, up to a limit.
+/// A limited number of the task and chunk attempts that overlap a time period.
 package struct Timeline: Sendable {
     /// The period and filters of a timeline.
     package struct Query: Sendable {
@@ -59,7 +59,8 @@ package struct Timeline: Sendable {
     package private(set) var attempts: [Attempt] = []
     /// How many attempts in the period were omitted.
     package private(set) var omittedCount = 0
-    /// Whether some result pages went unread; their chunks are not in `omittedCount` either.
+    /// Whether some result pages were not read; their chunks are neither shown nor counted in
+    /// `omittedCount`.
     package private(set) var isIncomplete = false
     /// Each node's name.
     package let names: [NodeID: String]
@@ -69,7 +70,8 @@ package struct Timeline: Sendable {
     /// The latest end time (`recency`) among the omitted attempts.
     private var cutoff: Int64?
 
-    /// The most result pages that are decoded, newest first; about 250,000 chunks.
+    /// The maximum number of arrays' result pages to decode, newest first; that many pages hold
+    /// about 250,000 chunks.
     static let pagesMax = 1_024
 
     /// Collects the attempts that match `query`.
@@ -113,7 +115,8 @@ package struct Timeline: Sendable {
         attempts.sort { $0.start < $1.start }
     }
 
-    /// The time from which no attempts are omitted, at most the period's end; `nil` if none are.
+    /// The time from which the timeline is complete, capped at the end of the period; `nil` if no
+    /// attempt was omitted at all.
     package var completeSince: WallTime? {
         cutoff.map { min(WallTime(milliseconds: $0), query.period.upperBound) }
     }

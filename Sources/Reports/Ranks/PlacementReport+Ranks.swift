@@ -3,7 +3,7 @@ import Model
 import Table
 
 extension PlacementReport {
-    /// The wait reason if fewer nodes can run the task than it has ranks.
+    /// The wait reason if the task has more ranks than there are nodes that can run it.
     var lackOfNodes: WaitReason? {
         guard record.spec.leadsRanks else { return nil }
         let nodes = reachable.map { (name: $0.name, reasons: obstacles(on: $0)) }

@@ -42,7 +42,8 @@ package struct RankReport {
         }
     }
 
-    /// Warns if an ended task's checkpoint covers only rank 0, which release 0.3.0 did not record.
+    /// Warns if an ended task's checkpoint covers only rank 0; this is inferred here, since release
+    /// 0.3.0 stored no such warning.
     func remark(on task: TaskStatus) -> CheckpointRemark? {
         guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
         else { return nil }
@@ -121,7 +122,8 @@ extension TaskRecord {
         return reason.outputs
     }
 
-    /// The task and current node of a rank's record; `nil` for rank 0.
+    /// If this is the record of a rank other than 0, the ID of the rank's task and the rank's
+    /// current node.
     func placeOfRank(in table: TableSnapshot) -> (TaskID, NodeID)? {
         guard isRank, let task = table[listedID], task.state != .queued,
             let row = task.latestAttempt.flatMap({ row(serving: $0.token) }),

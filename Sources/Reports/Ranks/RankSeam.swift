@@ -18,7 +18,7 @@ package struct RankStatus: Hashable, Sendable {
         case failed
         /// The rank was stopped with its task, or because of another rank.
         case stopped
-        /// The node of this rank or of rank 0 was lost or drained.
+        /// This rank's node, or rank 0's node, was lost or drained.
         case lost
     }
 

@@ -95,7 +95,7 @@ package struct UsageScan: Sendable {
         return true
     }
 
-    /// Adds the usage of the chunks on the cursor's result page to `sum`; returns their number.
+    /// Adds the usage of the chunks on the cursor's result page to `sum`; returns the chunk count.
     private func addPage(
         of record: TaskRecord, _ table: TaskTable, _ cursor: inout ArrayCursor,
         to sum: inout UsageTotals
@@ -111,7 +111,8 @@ package struct UsageScan: Sendable {
                 entries.first?.position == number - first ? entries.popFirst()?.result : nil
             let row = table.chunkRow(ChunkID(array: record.id, number: number))
             let attempts = UsageScan.attempts(row, result)
-            // Result pages lack a close time; use the start, so an attempt with no end counts 0 s.
+            // Result pages record no close time. Use the start time instead, so that an attempt
+            // without an end time counts as 0 s.
             let closed = row?.closed ?? result?.started
             sum.add(attempts, of: spec, closed: closed, in: period, now: now)
             guard period.isAfter(attempts.last?.ended ?? closed),

@@ -37,19 +37,21 @@ package struct UsagePeriod: Hashable, Sendable {
 package struct UsageTotals: Hashable, Sendable {
     /// How many tasks and members of arrays are in each state.
     package var counts: [TaskState: Int] = [:]
-    /// Reserved cores times run time; an uncapped task counts its CPU time if that is higher.
+    /// Reserved cores multiplied by run time; for a task without `--cpus`, its CPU time is used if
+    /// that is higher.
     package var coreSeconds = 0.0
     /// Reserved cores times run time.
     package var reservedCoreSeconds = 0.0
     /// The measured CPU time of attempts that have ended.
     package var cpuSeconds = 0.0
-    /// Reserved memory times run time; an uncapped task counts its peak memory if that is higher.
+    /// Reserved memory multiplied by run time; for a task without `--memory`, peak memory is used
+    /// if that is higher.
     package var byteSeconds = 0.0
     /// Reserved memory times run time.
     package var reservedByteSeconds = 0.0
     /// For each countable resource, such as `gpu`, its count times run time.
     package var resourceSeconds: [String: Double] = [:]
-    /// How many attempts have no recorded end, and are counted until their latest possible end.
+    /// How many attempts have no recorded end time; the totals assume the latest possible one.
     package var estimatedAttempts = 0
     /// How many attempts are missing from the totals, because they are no longer recorded.
     package var missingAttempts = 0
@@ -78,7 +80,8 @@ package struct UsageTotals: Hashable, Sendable {
         missingAttempts += Int(numbers.max() ?? 0) - numbers.count
     }
 
-    /// Adds part of an attempt's usage; the part lasts `seconds`, or `share` (0…1) of the run time.
+    /// Adds the usage of an attempt over a span of `seconds`; `share` is that span as a fraction of
+    /// the attempt's run time.
     private mutating func add(
         _ spec: TaskSpec, _ usage: ResourceUsage?, seconds: Double, share: Double
     ) {

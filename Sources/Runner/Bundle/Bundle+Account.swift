@@ -1,8 +1,9 @@
 import Model
 
-/// Confines a task that runs as its submitter to the paths that user can access on the node.
+/// Checks that a task which runs as its submitter uses only node paths that the submitter can
+/// access.
 ///
-/// The runtime mounts and changes directory as root, which bypasses directory permissions.
+/// The OCI runtime does not enforce this, since it mounts and changes directory as root.
 extension BundleWriter {
     /// Marks a container that runs as its submitter, so that exec sessions keep that user.
     static let accountAnnotation = "magpie.account"

@@ -206,7 +206,7 @@ extension BundleWriter {
         func holds(_ root: String) -> Bool {
             Files.components(real).starts(with: Files.components(root))
         }
-        // Try unresolved paths first, since resolving one may hang on a file server.
+        // First compare without resolving symlinks, since resolving may hang on a file server.
         return configuration.volumesAllowed.contains(where: holds)
             && !Files.components(real).contains("..")
             || configuration.volumesAllowed.contains {

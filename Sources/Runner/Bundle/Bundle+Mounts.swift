@@ -107,7 +107,7 @@ extension BundleWriter {
             ? configuration.capacity?.memoryBytes ?? machine : spec.resources.memoryBytes
     }
 
-    /// The task's own cgroup, from which Java, Go, .NET and others learn their limits.
+    /// The mount of the task's own cgroup, from which Java, Go, .NET and others read their limits.
     private var cgroupMount: OCIConfiguration.Mount {
         mount(Cgroups.root, "cgroup", "cgroup", ["nosuid", "noexec", "nodev", "relatime", "ro"])
     }

@@ -9,7 +9,8 @@ struct BundleWriter {
 
     /// The OOM score of tasks without a reservation, so that the kernel kills them first.
     private static let unreservedOOMScore = 1_000
-    /// How far array members' OOM scores exceed `magpie-chunk`'s, so that they are killed first.
+    /// How much higher an array member's OOM score is than that of `magpie-chunk`, so that the
+    /// kernel kills array members first.
     private static let memberOOMScoreLead = 100
 
     init(configuration: RunnerConfiguration, cgroups: Cgroups) throws(RunnerError) {
@@ -50,7 +51,8 @@ struct BundleWriter {
         }
     }
 
-    /// The directory that the task or the operator chose as root; all links are resolved.
+    /// The directory that the task or operator chose as the root file system, with symlinks
+    /// resolved.
     private func lower(of spec: TaskSpec) throws(RunnerError) -> String {
         let wanted: String
         switch spec.rootfs {
@@ -66,7 +68,8 @@ struct BundleWriter {
             throw RunnerError(
                 "the path of the root file system \(wanted) must not contain ',' or ':'")
         }
-        // Don't re-resolve a task's root path: a symlink added since its check could lead anywhere.
+        // Do not resolve a user-supplied root path again: a symlink added since the path was
+        // checked could lead anywhere.
         return spec.rootfs == .host ? Files.realPath(wanted) : wanted
     }
 
@@ -184,7 +187,8 @@ struct BundleWriter {
     }
 
     private func rlimits(_ spec: TaskSpec) -> [OCIConfiguration.Rlimit] {
-        // Use the open-file limit from startup: the daemon has raised its own to the maximum.
+        // Give tasks the open-file limit that the daemon had at startup, before it raised that
+        // limit.
         var limits = [
             Ulimit(kind: .core, soft: 0, hard: 0),
             Ulimit(kind: .nofile, soft: OpenFiles.atStart.soft, hard: OpenFiles.atStart.hard),

@@ -2,7 +2,7 @@ import Model
 
 /// Environment defaults for `mpirun` and `torchrun`, which assume they have the whole node.
 enum LauncherDefaults {
-    /// The options that set the process count of `mpirun`; `torchOptions` are those of `torchrun`.
+    /// The options that set the number of processes, for `mpirun` and for `torchrun`.
     private static let mpiOptions = ["-np", "--np", "-n", "--n", "-c"]
     private static let torchOptions = ["--nproc-per-node", "--nproc_per_node"]
 

@@ -9,7 +9,7 @@ package enum ProcessLimits {
     /// priorities, affect other tasks, so the operator must raise them.
     package static func allowLockedMemory() { Ulimit.Kind.memlock.own.hard = .max }
 
-    /// Throws if a limit is too high, naming the maximum and how to raise it.
+    /// Throws if `limit` is too high; the error states the node's maximum and how to raise that.
     static func check(_ limit: Ulimit) throws(RunnerError) {
         let name = limit.kind.name
         guard limit.soft <= limit.hard else {

@@ -1,6 +1,7 @@
-/// Checks from a program's first bytes whether the kernel could run it.
+/// Checks a program's first bytes to see whether the kernel could run it.
 ///
-/// The runtime finds out only at `exec`, and the error then appears only in the task's output.
+/// Without this check, the runtime would fail only at `exec`, and the error would appear only in
+/// the task's output.
 struct ProgramFile {
     let tree: RootTree
 
@@ -34,8 +35,8 @@ struct ProgramFile {
             guard let word = words.first else {
                 return "\(program): no interpreter after #! (exec format error)"
             }
-            // Reject a carriage return after the interpreter's name, also if that is passed to
-            // `env`. After an option it may be harmless.
+            // Reject a carriage return after the interpreter's name, including in `#!/usr/bin/env
+            // NAME`. A carriage return after an option may be harmless.
             let isEnv = words.count == 2 && word.suffix(4).elementsEqual("/env".utf8)
             let name = isEnv && words[1].first != UInt8(ascii: "-") ? words[1] : word
             guard name.last != UInt8(ascii: "\r") else {

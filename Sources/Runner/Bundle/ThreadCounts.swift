@@ -17,7 +17,8 @@ enum ThreadCounts {
     /// The variable from which torchrun gets the core count.
     private static let coreCount = "PYTHON_CPU_COUNT"
 
-    /// Default thread variables, which the task's own override; none without a CPU limit.
+    /// Default values for thread-count variables such as `OMP_NUM_THREADS`, if the task has a CPU
+    /// limit; the task's own variables override them.
     static func settings(for spec: TaskSpec) -> [String] {
         guard let cores = spec.namedCoreCount else { return [] }
         let share = max(1, cores / max(1, LauncherDefaults.processCount(of: spec, cores: cores)))

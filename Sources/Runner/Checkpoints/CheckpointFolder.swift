@@ -19,7 +19,8 @@ struct CheckpointFolder: Sendable {
     var records: String { Self.records(of: work) }
     /// The file that holds the last scan's `OpenFileRecord`.
     private var openFile: String { "\(records)/open" }
-    /// The file that records the last stored or restored tree, and the folder version it matches.
+    /// The file that records the tree last stored or restored, and which version of the checkpoint
+    /// folder that tree holds.
     private var storedFile: String { "\(records)/stored" }
     /// A marker file, created when the node first asks the program to stop.
     private var stopMark: String { "\(records)/stop" }
@@ -186,8 +187,8 @@ struct CheckpointFolder: Sendable {
 
     func recordStop() { try? Files.write([], to: stopMark) }
 
-    /// Records the checkpoint that `rollBack` will restore, either because the final checkpoint was
-    /// refused (a refusal), or because it was merged from all ranks.
+    /// Records the checkpoint that `rollBack` will restore: an earlier checkpoint if the final one
+    /// was refused, or else the merged checkpoint of all ranks.
     ///
     /// - Parameters:
     ///   - tree: The checkpoint.

@@ -2,7 +2,7 @@ import FileTrees
 import Glibc
 import Model
 
-/// Unpacks a checkpoint into an unused `/work`, without following symlinks.
+/// Unpacks a checkpoint into a `/work` that no program is using, without following symlinks.
 ///
 /// `--checkpoint` folders are replaced whole. Other files are laid over the existing ones.
 struct CheckpointUnpacker {

@@ -26,13 +26,14 @@ final class CheckpointWatch: @unchecked Sendable {
     /// The reply to a request interrupted by the container's end.
     static let abandoned = CheckpointResult.notStored(CheckpointFailure(.interrupted))
 
-    /// The upper bound on the quiet time needed for a checkpoint; short intervals need less.
+    /// The longest quiet moment that a checkpoint can require; with a short checkpoint interval, a
+    /// shorter moment is enough.
     private static let quietTimeMax: Duration = .seconds(2)
     /// The shortest and longest delay between two scans.
     private static let pauses: ClosedRange<Duration> = .milliseconds(100) ... .seconds(10)
     /// The minimum delay between scans, as a multiple of one scan's duration, to limit CPU use.
     private static let pausePerLookTime = 10
-    /// The longest that a signal is delayed for the scan of open files.
+    /// The longest that a signal to the program is held back while its open files are scanned.
     private static let signalDelayMax = DispatchTimeInterval.milliseconds(250)
 
     private let folder: CheckpointFolder
@@ -41,7 +42,7 @@ final class CheckpointWatch: @unchecked Sendable {
     private let activity: FolderActivity
     /// Records renames and removals in the checkpoint folder; `nil` unless this is a rank.
     private let journal: FolderJournal?
-    /// The live-sync watcher, which replaces `activity`; `nil` for a task without live sync.
+    /// Watches the folder in place of `activity` if the task uses live sync; otherwise `nil`.
     private let liveSync: LiveSyncWatch?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
@@ -67,7 +68,8 @@ final class CheckpointWatch: @unchecked Sendable {
         queue.async { [self] in tick() }
     }
 
-    /// Stores the folder at the next quiet moment, or gives up after an interval; returns at once.
+    /// Stores the checkpoint folder in the background at the next quiet moment; gives up if none
+    /// occurs within a checkpoint interval.
     func store(previous: BlobDigest?, isPart: Bool = false, _ answer: @escaping Answer) {
         queue.async { [self] in
             guard !isClosed, request == nil else { return answer(Self.abandoned) }
@@ -78,7 +80,8 @@ final class CheckpointWatch: @unchecked Sendable {
         }
     }
 
-    /// Answers `unchanged` if only logs changed since the tree `part` was read; returns at once.
+    /// Checks in the background that the checkpoint folder, apart from log files, has not changed
+    /// since it was packed as `part`; if so, answers `unchanged`.
     func confirm(_ part: BlobDigest?, _ answer: @escaping Answer) {
         queue.async { [self] in
             let isSame = reading.map { $0.part == part && (try? isAsAt($0.look)) == true } ?? false
@@ -124,7 +127,8 @@ final class CheckpointWatch: @unchecked Sendable {
             || paths.program == nil
     }
 
-    /// Whether the container is or was just frozen, and so looks quiet even in mid-save.
+    /// Whether the container is frozen or was just thawed; its checkpoint folder then looks quiet
+    /// even in the middle of a save.
     private var isPaused: Bool {
         let now = WallTime(milliseconds: Int64(time(nil)) * 1_000)
         return paths.wasPaused(within: Self.quietTimeMax, of: now)

@@ -54,7 +54,7 @@ final class ContainerCheckpoints: Sendable {
 
     func endAll() { for watch in watches.withLock({ Array($0.values) }) { watch.end() } }
 
-    /// Carries out a request; returns at once.
+    /// Stores the requested checkpoint in the background.
     ///
     /// - Parameters:
     ///   - paths: The container.

@@ -79,7 +79,7 @@ final class FolderActivity: Sendable {
         }
     }
 
-    /// Whether a previously open file may have been closed by a worker's death, while half-written.
+    /// Whether a file that was open earlier may be half-written, because a worker process died.
     private static func wasAbandoned(
         _ open: OpenFileRecord, _ survey: FolderSurvey, _ workers: WorkerRecord?
     ) -> Bool {
@@ -112,8 +112,8 @@ final class FolderActivity: Sendable {
                     since = known.since
                 }
             } else if history.record.logs.contains(path) {
-                // An earlier daemon classified this file as a log; backdate its open time to keep
-                // it a log.
+                // An earlier daemon classified this file as a log. Backdate the time it was opened,
+                // so that it still counts as a log.
                 since = now - folder.interval
             }
             files[path] = Descriptor(status: status, since: since)

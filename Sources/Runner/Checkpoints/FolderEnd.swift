@@ -3,11 +3,13 @@ import Model
 
 /// Decides whether an ended program left its checkpoint folder consistent.
 struct FolderEnd {
-    /// A scan of the folder as the program left it, with logs listed separately.
+    /// A scan of the checkpoint folder after the program's exit; log files are listed separately.
     let survey: FolderSurvey
-    /// Whether the checkpoint folder counts as consistent because its writers exited by themselves.
+    /// Whether the checkpoint folder counts as consistent, because the processes that wrote it
+    /// exited on their own.
     ///
-    /// On a rank that only hosts workers, as for `mpirun`, exit codes are known only after a stop.
+    /// If a rank only hosts the workers of a launcher such as `mpirun`, their exit codes are known
+    /// only after the rank is stopped.
     let isTrusted: Bool
     /// The earliest of the stop request, the program's exit and a worker's death; `nil` if unknown.
     let cut: WallTime?
@@ -31,7 +33,8 @@ struct FolderEnd {
             switch occasion {
             case .periodic, .exited: workers?.isExitCodeBlind != true && !RankFolder(paths).isIdle
             case .failed: workers == nil && (stop == nil || open.unfinished == nil)
-            // A stop kills a shell only after its children, so judge by how the children exited.
+            // When a task is stopped, its shell is killed last, so judge by how the shell's
+            // children exited.
             case .killed: notes.haveChildrenExited && workers == nil
             }
         // A script that exits on the stop signal may leave a child that was still writing.
@@ -41,7 +44,8 @@ struct FolderEnd {
             isExitTrusted && abandoned == nil || workers?.vouches(forChangeAt: changed) == true
         let losses = [workers?.firstLoss(affecting: changed), workers?.unseenLoss]
         cut = (losses + [stop ?? exit]).compactMap { $0 }.min()
-        // End the quiet time at the workers' exit: a launcher like `torchrun` idles on after them.
+        // Measure the quiet moment only up to the worker processes' exit, since a launcher like
+        // `torchrun` stays idle for a while afterwards.
         var quietEnd = workers == nil ? exit : cut
         if let exit, paths.wasPaused(within: CheckpointPacker.quietTimeMin, of: exit) {
             quietEnd = nil

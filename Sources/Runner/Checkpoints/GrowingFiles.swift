@@ -3,9 +3,10 @@ import Foundation
 import Glibc
 import Model
 
-/// Detects log files that are reopened for each write: files only appended to for a whole interval.
+/// Detects log files that a program reopens for each write.
 ///
-/// A file counts as appended to if its first bytes and its former last bytes are unchanged.
+/// A file counts as a log if it was only appended to for a whole checkpoint interval. A change
+/// counts as an append if the bytes at the file's start and at its previous end are unchanged.
 struct GrowingFiles {
     private struct Mark: Codable, Equatable {
         var inode: UInt64

@@ -18,7 +18,7 @@ struct LiveSyncPacker: Sendable {
     let folder: CheckpointFolder
     private let packer: CheckpointPacker
 
-    /// The time span before a kill in which a file may have been opened unnoticed by any scan.
+    /// How long before a kill the program may have opened a file without any scan noticing.
     private static let unseenTime = LiveSyncWatch.pause + CheckpointPacker.quietTimeMin
 
     /// Makes a packer; `nil` without live sync, or if `--checkpoint` covers all of `/work`.
@@ -37,7 +37,8 @@ struct LiveSyncPacker: Sendable {
             open: open.filter { path in !named.contains { $0.contains(path) } })
     }
 
-    /// Why the `--checkpoint` paths can't be stored even in a quiet moment: not a folder, or empty.
+    /// Returns a failure if the `--checkpoint` paths are not folders or are empty, which waiting
+    /// for a quiet moment would not fix.
     static func flaw(in survey: FolderSurvey) -> CheckpointFailure? {
         if survey.finding == .notFolder { return CheckpointFailure(.notFolder) }
         return survey.hasFiles ? nil : CheckpointFailure(.empty)
@@ -76,9 +77,9 @@ struct LiveSyncPacker: Sendable {
             if files.items.isEmpty, previous == nil, folder.lastTree == nil { return .unchanged }
             let tree = try files.write(into: writer)
             try writer.commit(tree)
-            // If the set of busy files changed since the scan, the tree may lack changes. Then
-            // record its digest as the folder's version: no scan matches that, so the next sync
-            // repacks.
+            // If the set of busy files changed since the scan, the tree may lack changes. In that
+            // case, force the next sync to repack by recording a version that matches no scan: the
+            // tree's own digest.
             folder.remember(tree.digest, as: doubts.paths == look.open ? look.version : tree.digest)
             return tree.digest == previous ? .unchanged : .stored(tree)
         }
@@ -125,7 +126,8 @@ struct LiveSyncPacker: Sendable {
         return CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
     }
 
-    /// The newest locally stored live-sync tree; `previous`, the core's, may lag behind it.
+    /// The newest live-sync tree in the local blob store; it may be newer than `previous`, the last
+    /// tree that the core knows of.
     private func latestTree(_ previous: BlobDigest?) -> (tree: BlobDigest, reader: TreeReader)? {
         for case let tree? in [folder.lastTree, previous, folder.startTree] {
             if let reader = try? packer.blobs.reader(of: tree) { return (tree, reader) }
@@ -151,7 +153,8 @@ struct LiveSyncPacker: Sendable {
         }
     }
 
-    /// Packs the `--checkpoint` folders; `nil` if there are none, or they have just vanished.
+    /// Packs the `--checkpoint` folders; returns `nil` if there are none, or if they have just
+    /// vanished.
     private func packNamed(mapped: Set<TreePath>, into writer: TreeWriter, _ options: PackOptions)
         throws -> FileListing?
     {

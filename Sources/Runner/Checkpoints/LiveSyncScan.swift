@@ -3,7 +3,8 @@ import Model
 
 /// One metadata-only scan of the files that live sync stores individually.
 struct LiveSyncScan {
-    /// The status of each path that the task wrote; folders' redundant sizes and times are zeroed.
+    /// The status of each path that the task wrote; a folder's size and times are redundant, so
+    /// they are set to zero.
     private var entries: [TreePath: FileStatus] = [:]
     /// The files that are open for writing.
     let open: Set<TreePath>

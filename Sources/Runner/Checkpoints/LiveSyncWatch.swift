@@ -4,7 +4,7 @@ import Model
 
 /// Stores a running task's files for live sync, once they are closed and no longer changing.
 ///
-/// The `--checkpoint` folders are stored at their own interval, in a quiet moment of them all.
+/// The `--checkpoint` folders are stored at the checkpoint interval, when all of them are quiet.
 final class LiveSyncWatch: @unchecked Sendable {
     /// The delay between two scans of the open files.
     static let pause: Duration = .seconds(1)

@@ -1,6 +1,7 @@
 import FileTrees
 
-/// The files found open for writing, saved for the final checkpoint and daemon restarts.
+/// The files that a task had open for writing, saved to disk for use by the final checkpoint and by
+/// a restarted daemon.
 struct OpenFileRecord: Equatable {
     /// The files treated as logs, because they stayed open for a whole checkpoint interval.
     var logs: Set<TreePath> = []

@@ -64,8 +64,9 @@ struct PartPacker: Sendable {
         return try RankPart(listing, notes).write(into: writer)
     }
 
-    /// The non-empty folders changed by the rank that are siblings of a checkpoint folder or of one
-    /// of its ancestors.
+    /// The non-empty folders that the rank changed outside its checkpoint folders.
+    ///
+    /// Only the siblings of a checkpoint folder, and of its ancestors, are examined.
     private var outside: Set<TreePath> {
         guard let start = prepared else { return [] }
         var found: Set<TreePath> = []

@@ -4,7 +4,8 @@ import Model
 
 /// The files that a rank other than 0 restored from rank 0's checkpoint.
 ///
-/// If unchanged, they are left out of that rank's outputs, so as not to clash with rank 0's.
+/// Those that stay unchanged are left out of the restoring rank's outputs, where they would clash
+/// with rank 0's outputs.
 struct RestoredFiles {
     private let stamps: Set<[UInt8]>
 

@@ -13,9 +13,11 @@ struct ChunkStager: Sendable {
         self.program = program
     }
 
-    /// Reads the chunk's entries, and writes the list of members if one is needed; blocks.
+    /// Reads the chunk's entries and, if `magpie-chunk` will run them, writes its file of array
+    /// members; this call blocks.
     ///
-    /// - Throws: `WorkInputs.Failure` when the node lacks `magpie-chunk`, and errors of store and disk.
+    /// - Throws: `WorkInputs.Failure` if the node lacks `magpie-chunk`, or a blob store or disk
+    ///   error.
     func stage(
         _ chunk: ChunkSpec, _ plan: ContainerPlan, _ paths: ContainerPaths
     ) throws -> ContainerPlan {

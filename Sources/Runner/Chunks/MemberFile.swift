@@ -10,7 +10,7 @@ struct MemberFile {
     let chunk: ChunkSpec
     let stopSignal: Int32
     let grace: Duration
-    /// The container folder that is checked for array members overwriting each other's files.
+    /// The container folder in which to detect array members overwriting each other's files.
     var workFolder: String?
     /// The patterns of `--download`.
     var downloads: [String] = []

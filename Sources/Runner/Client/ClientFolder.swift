@@ -20,7 +20,8 @@ package struct ClientFolder: Sendable {
     /// Whether the task may use the API.
     package var hasSocket: Bool { Files.exists(source(of: TaskClient.socketFolder)) }
 
-    /// Listens on the socket, replacing an earlier daemon's; the caller closes it.
+    /// Listens on the task's API socket, replacing any socket that an earlier daemon left; the
+    /// caller must close the returned descriptor.
     package func listen() throws(RunnerError) -> Int32 {
         try Files.listenForAll(at: source(of: TaskClient.socket), draft: "\(directory)/socket")
     }

@@ -1,8 +1,9 @@
 import Foundation
 
-/// The libraries and glibc versions that the node's client needs from an image.
+/// The libraries and glibc versions that an image must have to run the node's `client` program.
 ///
-/// The loader would report a missing one only at first use, without naming the client.
+/// Without this check, the dynamic loader would report a missing library only at first use, and
+/// would not mention the client.
 struct ClientLibraries {
     private let names: [String]
     private let versions: [String]
@@ -42,7 +43,8 @@ struct ClientLibraries {
         versions = Self.strings(in: text).filter { $0.hasPrefix("GLIBC_") }
     }
 
-    /// Describes the library or glibc version that a container lacks; `nil` if none is found.
+    /// Describes a library or glibc version that the client needs and the container lacks; `nil` if
+    /// nothing seems to be missing.
     func problem(in tree: RootTree, environment: [String]) -> String? {
         let setting = "LD_LIBRARY_PATH="
         let given = environment.last { $0.hasPrefix(setting) }?.dropFirst(setting.count) ?? ""

@@ -50,10 +50,10 @@ struct ContainerExits {
         return .exited(ExitStatus(code: code, wasOutOfMemory: isOutOfMemory))
     }
 
-    /// Determines a container's end after its monitor has died.
+    /// Determines a container's outcome after its monitor has died.
     ///
-    /// Without an exit file, the status is lost. If a full disk is the cause, the task fails: it
-    /// may have filled the disk itself, and would do so on every retry.
+    /// Without an exit file, the exit status is lost. If the file is missing because the disk is
+    /// full, the task fails: it may have filled the disk itself, and would do so on every retry.
     func investigateMonitor(
         _ paths: ContainerPaths, _ made: ContainerStateMachine.Made, wasStarted: Bool
     ) -> ContainerEvent? {
@@ -76,7 +76,8 @@ struct ContainerExits {
         tell.yield((paths.id, .noted("some of its output is missing: the node's disk was full")))
     }
 
-    /// Finds why `ResourceWatch` killed a container, and frees its files if it filled the disk.
+    /// Finds why `ResourceWatch` killed a container; if the container filled the disk, also deletes
+    /// the files that it wrote.
     ///
     /// - Returns: Why the container was killed; `nil` if it exited by itself.
     private func settleVerdict(on paths: ContainerPaths, code: Int32) -> ResourceWatch.Verdict? {

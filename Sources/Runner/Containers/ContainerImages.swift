@@ -10,13 +10,14 @@ final class ContainerImages: Sendable {
 
     init(_ images: ImageStore) { self.images = images }
 
-    /// Returns the spec with its image's settings applied and a plain directory as root.
+    /// Returns the spec with its image's settings applied, and the unpacked image's folder as its
+    /// root file system.
     ///
-    /// Pins the image until the container is forgotten, and blocks until it is unpacked. Saves the
-    /// image's stop signal for `stop`.
+    /// Pins the image until the container is forgotten, and blocks until the image is unpacked.
+    /// Saves the image's stop signal for `stop`.
     ///
-    /// - Throws: `ContainerFailure` if image and task are incompatible; `RunnerError` if another
-    ///   node may succeed, or this one once it has the image again.
+    /// - Throws: `ContainerFailure` if image and task are incompatible; `RunnerError` if a retry
+    ///   may succeed, on another node or after this node fetches the image again.
     func resolve(
         _ spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String]
     ) throws -> TaskSpec {

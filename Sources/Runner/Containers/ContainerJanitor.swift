@@ -3,8 +3,9 @@ import Model
 
 /// Creates the runner's directories, and removes leftovers of containers and earlier daemons.
 ///
-/// A bundle is created first, and only the exit file outlasts it. So files without a bundle are
-/// orphans, from a reboot (which empties `/run`) or an interrupted removal.
+/// A container's OCI bundle is created before its other files, and only its exit file is removed
+/// later than the bundle. So files without a bundle are orphans, left by a reboot (which empties
+/// `/run`) or an interrupted removal.
 struct ContainerJanitor {
     let runtime: ContainerRuntime
     let quota: DiskQuota
@@ -91,7 +92,7 @@ struct ContainerJanitor {
     ///
     /// `keepsFiles` spares the kept folders, and the unpacked inputs that those depend on.
     func purge(keepsFiles: Bool) {
-        // Just-killed monitors may hold the cgroup and write to the directories until they exit.
+        // Retry: monitors that were just killed may use the cgroup and directories until they exit.
         let end = ContinuousClock.now + Self.lastBreathMax
         while !cgroups.remove(configuration.nodeGroup), ContinuousClock.now < end {
             usleep(10_000)
@@ -144,7 +145,8 @@ struct ContainerJanitor {
         do {
             try trash.take(paths.layer)
         } catch {
-            // A full disk may prevent trashing the layer; delete in place, as the path is unique.
+            // Moving the layer to the trash can fail on a full disk. Deleting it in place is safe,
+            // since its path is never reused.
             sweep.add { Files.remove(paths.layer) }
         }
         Files.remove(paths.exitFile)

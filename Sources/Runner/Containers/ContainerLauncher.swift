@@ -78,7 +78,7 @@ struct ContainerLauncher {
             try put(under: sandbox, paths)
             try checkReadOnlyMounts(of: pid, plan)
             openStreams(of: pid)
-            // The network lives until the monitor's pipe closes, when the container ends.
+            // The network is torn down when the container ends, which closes the monitor's pipe.
             if plan.spec.options.network == .outbound { try connect(paths, lifeline: reader) }
             return pid_t(exactly: pid)
         } catch {
@@ -183,7 +183,8 @@ struct ContainerLauncher {
 
     /// The mount arguments for `magpie-launch`.
     ///
-    /// It bind-mounts each checked source, so that the path cannot be swapped for a symlink later.
+    /// The launcher bind-mounts each host path that was checked, so that the path cannot be swapped
+    /// for a symlink later.
     private func mountArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         var arguments: [String] = []
         if let account = plan.spec.account {

@@ -97,7 +97,8 @@ struct ContainerMaker {
     private func machineFault(behind failure: ContainerFailure, _ paths: ContainerPaths) -> (
         any Error
     )? {
-        // Check the folder above the writable layers: a layer with a quota reports only that quota.
+        // Measure free space in the parent folder of the writable layers; inside a layer with a
+        // quota, the kernel reports the quota instead.
         let isDiskFull =
             failure.code == 125 && DiskSpace(of: resources.quota.directory)?.isFull == true
         // A "program not found" error proves that the runtime works.

@@ -48,14 +48,15 @@ struct ContainerPaths: Sendable {
     var memberFile: String { "\(layer)/members" }
     /// The file with the number of array members that share the log, if several do.
     var memberCountMark: String { "\(log)/members" }
-    /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
+    /// The host folder of the task's `/work`; it is inside the writable layer, so that the layer's
+    /// disk quota and ID mapping apply.
     var work: WorkFolder { WorkFolder(directory: "\(layer)/files", container: self) }
     /// The folder with the private upper layer of each installed folder, at `INDEX/upper`.
     var softwareLayers: String { "\(layer)/software" }
-    /// Where the launcher bind-mounts the task's home; `cachePin` is for its persistent cache.
+    /// The paths at which the launcher bind-mounts the task's home and its persistent cache.
     var homePin: String { "\(bundle)/home" }
     var cachePin: String { "\(bundle)/cache" }
-    /// Where the launcher bind-mounts `/work`; exists only if the container has one.
+    /// Where the launcher bind-mounts `/work`; absent for a container without `/work`.
     var workPin: String { "\(bundle)/work" }
     /// A marker file, created before the runtime is asked to start the program.
     var startedMark: String { "\(bundle)/started" }
@@ -128,8 +129,8 @@ struct ContainerPaths: Sendable {
 
     /// The exit code that conmon recorded, once the program has exited.
     ///
-    /// If the `magpie-chunk` parent was killed before passing it on, it is read from
-    /// `heldExitFile`.
+    /// If `magpie-chunk`, the program's parent, was killed before it could forward the code, the
+    /// code is read from `heldExitFile`.
     var exitCode: Int32? {
         Files.number(exitFile).map { $0 == 128 + SIGKILL ? Files.number(heldExitFile) ?? $0 : $0 }
     }
@@ -161,7 +162,7 @@ struct ContainerPaths: Sendable {
         return Sandbox(words[..<2].joined(separator: " "))
     }
 
-    /// The program's PID, or that of its `magpie-chunk` parent while the program is not running.
+    /// The program's PID; if the program is not running, the PID of its parent, `magpie-chunk`.
     var program: pid_t? {
         guard let parent else { return firstProcess }
         let child = Files.text("/proc/\(parent)/task/\(parent)/children").flatMap {
@@ -170,7 +171,7 @@ struct ContainerPaths: Sendable {
         return child.flatMap { sandbox?.contains($0) == true ? $0 : nil } ?? parent
     }
 
-    /// The PID of the `magpie-chunk` that is the parent of the container's only program, if any.
+    /// The PID of `magpie-chunk --parent`, if the container's program runs under it.
     var parent: pid_t? { Files.exists(parentMark) ? firstProcess : nil }
 
     /// The container's first process, as created by the runtime.

@@ -41,7 +41,7 @@ struct ContainerPauses: Sendable {
         }
     }
 
-    /// Asks the guard to thaw a container; if the guard does not reply, it may still do so later.
+    /// Asks the guard to thaw a container; even if no reply comes, the thaw may happen later.
     func resume(_ paths: ContainerPaths) {
         guard !sessions.isInputCut(of: paths) else {
             try? Files.write([], to: paths.inputCutMark)
@@ -57,7 +57,8 @@ struct ContainerPauses: Sendable {
         tell.yield((paths.id, .pause(.frozen(since: time))))
     }
 
-    /// Sends the guard a request; returns the time of the freeze if the container is frozen.
+    /// Sends the guard the command `verb`; returns when the container was frozen, or `nil` if it is
+    /// not frozen.
     private func freezing(after verb: String, _ paths: ContainerPaths) -> Instant? {
         guard let made = table.lifecycle(of: paths.id).made, paths.binding == .pauses,
             let sandbox = paths.recordedSandbox
@@ -78,7 +79,7 @@ extension ContainerPaths {
     var thawMark: String { "\(bundle)/thawed" }
     /// Exists if the guard killed the container at a deadline instead of freezing it.
     var killedMark: String { "\(bundle)/killed" }
-    /// Exists if the container was killed while paused, because its input had ended early.
+    /// A marker file: the paused container was killed because its standard input was cut off.
     var inputCutMark: String { "\(bundle)/input-cut" }
 
     /// What happens to the container when the lease ends.

@@ -35,7 +35,8 @@ struct ContainerProcesses {
         let note = Files.read("\(paths.runtime)/status") ?? []
         let status = (try? JSONSerialization.jsonObject(with: Data(note))) as? [String: Any]
         guard let program = status?["pid"] as? Int, program > 0 else { return nil }
-        // The PID may have been reused: it must be in our user namespace but another PID namespace.
+        // Guard against PID reuse: the process must be in our user namespace, but in a different
+        // PID namespace.
         guard let namespace = Sandbox.namespace(of: program),
             namespace != Sandbox.namespace(of: "self"),
             let users = Sandbox.namespace("user", of: program),
@@ -91,8 +92,8 @@ struct ContainerProcesses {
 
     /// Whether the kernel's OOM killer killed a process of a failed container.
     ///
-    /// Only the container's own OOM counter is trusted. On cgroup v1 the kernel notifies every task
-    /// in the shared cgroup, so the monitor also flags containers that were not killed.
+    /// This reads the OOM counter of the container's cgroup. The monitor's OOM flag is unreliable:
+    /// on cgroup v1, the kernel notifies every container in the shared cgroup, killed or not.
     func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
         // Without cgroups, a container would be blamed for others' OOM kills.
         guard code != 0, cgroups.isUsable else { return false }
@@ -130,7 +131,8 @@ struct ContainerProcesses {
         if let parent = paths.parent { sigqueue(parent, SIGURG, sigval(sival_int: 0)) }
     }
 
-    /// Kills the program, waits for `magpie-chunk` to report its exit code, then kills the rest.
+    /// Kills the program, waits for `magpie-chunk` to report the program's exit code, then kills
+    /// the container's other processes.
     ///
     /// If the stop signal had just ended the program, the exit code from that signal is kept.
     func endProgramFirst(_ paths: ContainerPaths) {

@@ -1,13 +1,15 @@
 import Glibc
 import Model
 
-/// Finds the state of an earlier daemon's containers, and ends those that cannot go on.
+/// Determines the state of containers that an earlier daemon left, and destroys any that cannot be
+/// adopted.
 struct ContainerRecovery {
     let runtime: ContainerRuntime
     let guards: Guards
     let rotator: LogRotator
 
-    /// A recovered container's report to the core, state machine event, and live monitor's PID.
+    /// The result of recovering one container: the report for the core, the event for the
+    /// container's state machine, and the monitor's PID if it is still running.
     typealias Finding = (AdoptedContainer, ContainerStateMachine.Event, monitor: pid_t?)
 
     func find(_ paths: ContainerPaths) -> Finding {
@@ -45,17 +47,19 @@ struct ContainerRecovery {
         return (found, .adopted(made, wasStarted: wasStarted), monitor)
     }
 
-    /// Keeps an OCI runtime process left by an earlier daemon from starting the container's
+    /// Prevents a leftover OCI runtime process of an earlier daemon from starting the container's
     /// program.
     ///
-    /// Otherwise the program could run here after being reported as unstarted, and again elsewhere.
+    /// Otherwise the program could run twice: here, after being reported as unstarted, and on
+    /// another node.
     private func closeStartGate(of paths: ContainerPaths) {
-        // Renaming the start FIFO prevents a start only with crun, which removes the FIFO before it
-        // starts the program; runc does so afterwards.
+        // Renaming the start FIFO blocks the start only under crun, which must unlink the FIFO
+        // before it starts the program. runc unlinks the FIFO afterwards.
         guard !runtime.configuration.isRunc, Files.exists(paths.startedMark),
             rename(paths.startGate, paths.closedGate) == 0
         else { return }
-        // If the container died, a runtime may be blocked on this FIFO; opening it makes that fail.
+        // If the container died, the runtime may still be blocked on this FIFO. Open and close the
+        // FIFO, so that the runtime wakes up and fails.
         Descriptor(path: paths.closedGate, O_RDWR | O_NONBLOCK)?.close()
     }
 

@@ -32,7 +32,8 @@ struct ContainerRuntime {
         let result = try Programs.run(
             sealed.path, options + ["start", "\(paths.id)"], witness: witness,
             environment: environment)
-        // Ignore a runtime error if the program started: a short one may exit before the runtime.
+        // Ignore a runtime error if the program did start: a short-lived program may exit before
+        // the runtime's `start` command returns.
         return result.code == 0 || paths.wasStarted ? nil : Self.failure(result.output, "start")
     }
 

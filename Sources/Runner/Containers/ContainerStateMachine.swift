@@ -7,7 +7,7 @@ import Model
 struct ContainerStateMachine {
     /// A created container's program PID and guard instance.
     struct Made: Equatable {
-        /// The program's PID; it may have exited before its monitor reports that.
+        /// The program's PID, which may be stale until the monitor reports the program's exit.
         var program: pid_t?
         /// The guard instance that the container dies with; `nil` if it is not lease-bound.
         var guardInstance: Guard.Instance?
@@ -78,7 +78,8 @@ struct ContainerStateMachine {
         case (_, .monitorDied): return made.map { .investigateMonitor($0, wasStarted: isRunning) }
         case (.named, .ended), (.creating, .ended): state = .aborted
         case (.created, .ended), (.started, .ended): state = .ended
-        // Also forget a container whose state a late command recreated: no `remove` will follow.
+        // A late command may recreate a removed container's state. No `remove` will follow, so
+        // forget that state when the log is deleted.
         case (_, .removed), (.named, .logDeleted), (.aborted, .logDeleted):
             self = .forgotten
             return .release

@@ -24,7 +24,8 @@ final class ContainerTable: Sendable {
         }
     }
 
-    /// The container's queue; `nil` until creation is over, as a hung creation would block it.
+    /// The container's queue; `nil` while the container is being created, since creation may hang
+    /// and block the queue.
     func queuePastCreation(of id: ContainerID) -> DispatchQueue? {
         entries.withLock { $0[id].flatMap { $0.lifecycle.isPastCreation ? $0.queue : nil } }
     }

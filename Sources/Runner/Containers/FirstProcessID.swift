@@ -10,9 +10,11 @@ struct FirstProcessID {
     /// It is never 0, which would select the kernel's default.
     let fraction: UInt32
 
-    /// Picks the first PID, spreading an array's chunks over the PID range by bit reversal.
+    /// Picks a container's first PID, spreading an array's chunks over the PID range by bit
+    /// reversal.
     ///
-    /// For any number of chunks, first PIDs are at least half as far apart as with even spacing.
+    /// For any number of chunks, the gaps between their first PIDs are at least half of what even
+    /// spacing would give.
     init(of task: TaskID, chunk: ChunkSpec?) {
         let start = UInt32(truncatingIfNeeded: (chunk?.array ?? task).encoded.fnv1a() >> 16)
         let offset = (0..<32).reduce(0 as UInt32) {

@@ -9,9 +9,11 @@ import Synchronization
 /// A guard outlives its daemon, and a new daemon finds it by its socket. If no guard runs, one is
 /// started; an earlier guard's containers are dead by then. The methods may block.
 final class Guard: @unchecked Sendable {
-    /// Identifies one guard process; an earlier guard's containers have died with it.
+    /// Identifies one guard process; if the ID changes, the old guard has died, and its containers
+    /// with it.
     ///
-    /// It is the PID of the process that created the socket, so it is stable across reconnects.
+    /// The ID is the PID of the process that created the guard's socket, so it is stable across
+    /// reconnects.
     typealias Instance = pid_t
 
     /// The serial queue on which the guard is armed, confirmed and released.
@@ -55,8 +57,9 @@ final class Guard: @unchecked Sendable {
     /// Sends the guard the current lease deadline, which applies to all lease-bound containers.
     func arm() {
         lock.withLock {
-            // Reconnect after a timeout: a disconnected guard exits when its last container ends,
-            // and the container would then look killed. If no guard runs, `open` arms a new one.
+            // Reconnect if the request times out. A guard without a connection exits when its last
+            // container ends, so that container would seem to have died with the guard. If no guard
+            // is running, `open` will start and arm one.
             for _ in 0..<2 where connection >= 0 || reach() {
                 if (try? armAsWanted()) != nil { return }
             }
@@ -67,7 +70,8 @@ final class Guard: @unchecked Sendable {
     func confirm() -> Bool {
         lock.withLock {
             guard !isReleased else { return false }
-            // Only ENOENT and ECONNREFUSED prove that no guard still runs with a later deadline.
+            // Only ENOENT and ECONNREFUSED prove that no guard is running. After any other error, a
+            // guard may still be armed with a later deadline.
             if connection < 0, !reach() { return errno == ENOENT || errno == ECONNREFUSED }
             return (try? armAsWanted()) != nil
         }
@@ -114,9 +118,10 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// Sends a request that only the pausing guard supports; `nil` if there is no reply.
+    /// Sends a command about one container to the guard that pauses containers, and returns the
+    /// reply, if any.
     ///
-    /// It sends the current lease deadline first, and never starts a guard.
+    /// The current lease deadline is sent first. This never starts a guard.
     func control(_ verb: String, _ sandbox: Sandbox, file: String = "") -> String? {
         lock.withLock {
             guard connection >= 0 || reach(), (try? armAsWanted()) != nil else { return nil }
@@ -124,7 +129,7 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// The guard's instance, if it had no frozen container when it was last armed.
+    /// The identity of the guard process, if no container was frozen when the guard was last armed.
     var instanceIfNoneIsFrozen: Instance? {
         lock.withLock { armed != nil && frozenCount == 0 ? instance : nil }
     }
@@ -140,7 +145,7 @@ final class Guard: @unchecked Sendable {
     /// Whether this guard instance is gone, and its containers with it; `false` for `nil`.
     func hasLost(_ instance: Instance?) -> Bool { instance != nil && instance != current }
 
-    /// How often a guard died or timed out; each loss kills the containers being created.
+    /// The number of times that a guard died or timed out, killing any containers being created.
     var lossCount: Int {
         lock.withLock {
             if connection >= 0 { _ = try? request("ping") }
@@ -148,7 +153,8 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// Whether an earlier daemon's guard was killed; a normal exit removes its socket.
+    /// Whether an earlier daemon's guard was killed, as shown by a leftover socket, which a guard
+    /// removes when it exits normally.
     var wasKilled: Bool {
         lock.withLock { connection < 0 && !reach() && Files.exists(socket) }
     }
@@ -226,7 +232,8 @@ final class Guard: @unchecked Sendable {
     }
 }
 
-/// One container's PID namespace and its init process, whose death kills all the others.
+/// One container's PID namespace and its init process; when init dies, the kernel kills every
+/// process in the namespace.
 struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// The PID of the namespace's init, as the host sees it.
     let process: pid_t

@@ -1,7 +1,8 @@
 import Dispatch
 import Model
 
-/// A node's two guards: when the lease ends, one kills its containers and one freezes its own.
+/// A node's two guards: when the lease ends, `killing` kills its containers, and `pausing` freezes
+/// its containers.
 ///
 /// They are separate processes because a guard's death kills its containers, and because a guard
 /// started by an older release keeps running after a daemon upgrade.
@@ -22,7 +23,8 @@ struct Guards: Sendable {
         }
     }
 
-    /// The guard that kills containers when the lease ends; it also hosts those without a lease.
+    /// The guard that kills containers when the lease ends; it also holds the namespaces of
+    /// containers that are not bound to the lease.
     let killing: Guard
     let pausing: Guard
 
@@ -35,9 +37,10 @@ struct Guards: Sendable {
     /// The guard that has made a container's namespace.
     subscript(paths: ContainerPaths) -> Guard { paths.binding == .pauses ? pausing : killing }
 
-    /// Whether a container died with this guard instance, or was killed by it.
+    /// Whether a container was killed by the guard `instance`, or by that guard's death.
     func haveKilled(_ paths: ContainerPaths, _ instance: Guard.Instance?) -> Bool {
-        // Call `hasLost` first: a guard that has replied has already written any `killedMark`.
+        // Call `hasLost` first: it queries the guard, which writes any `killedMark` before
+        // replying.
         self[paths].hasLost(instance) || Files.exists(paths.killedMark)
     }
 

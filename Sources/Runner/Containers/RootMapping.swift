@@ -14,9 +14,10 @@ final class RootMapping: Sendable {
         (self.configuration, self.guardian) = (configuration, guardian)
     }
 
-    /// Returns the spec with a user namespace instead of its account, if it has a `rootAccount`.
+    /// If `spec` has a `rootAccount`, returns a copy that has a user namespace and no account.
     ///
-    /// If the node does not support this mapping, the task runs as the account's user.
+    /// If the node cannot map root to that account, `spec` is returned unchanged, and the task runs
+    /// as the account's user.
     func apply(
         to spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String]
     ) throws(RunnerError) -> TaskSpec {
@@ -33,7 +34,8 @@ final class RootMapping: Sendable {
         return mapped
     }
 
-    /// Tries a container-style mount of an empty root; returns why it failed, or `nil`.
+    /// Tests whether an overlay root can be mounted for a user namespace; returns the reason if
+    /// not.
     private func obstacle(in paths: ContainerPaths) throws(RunnerError) -> String? {
         guard Files.number("/proc/sys/user/max_user_namespaces") ?? 0 > 0 else {
             return "this node has no user namespaces (sysctl user.max_user_namespaces)"
@@ -64,7 +66,8 @@ extension TaskSpec {
     /// Whether the task mounts files of its node; valid only before its image is resolved.
     package var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
 
-    /// The account that the container's root maps to; `nil` if the task mounts host files.
+    /// The account that the container's root user maps to; `nil` unless the task uses the host's
+    /// network and mounts no host files.
     package var rootAccount: UnixAccount? {
         options.network == .host && !usesHostFiles ? account : nil
     }

@@ -15,9 +15,10 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
         (name, version) = (words[0], words[2])
     }
 
-    /// Runs `--version` on a runtime or its copy; `nil` if the output has another form.
+    /// Runs `runtime --version`, executing `copy` instead if given; `nil` if the output cannot be
+    /// parsed.
     ///
-    /// - Throws: `RunnerError` if it cannot run.
+    /// - Throws: `RunnerError` if the program cannot be run.
     init?(of runtime: String, copy: String? = nil) throws(RunnerError) {
         let environment = PortableBuild.environment(for: runtime)
         self.init(output: try Programs.version(of: copy ?? runtime, environment: environment))
@@ -42,8 +43,8 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
 
     /// The first of `runtimes` that is not too old.
     ///
-    /// - Throws: `RunnerError` if all are too old, naming the first and its version; or if one that
-    ///   is tried cannot run.
+    /// - Throws: `RunnerError` if a runtime that is checked cannot be run, or if all are too old;
+    ///   the error then gives the first runtime's name and version.
     static func firstUsable(of runtimes: [String]) throws(RunnerError) -> String {
         for runtime in runtimes where try RuntimeVersion(of: runtime)?.isTooOld != true {
             return runtime

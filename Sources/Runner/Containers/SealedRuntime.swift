@@ -14,7 +14,7 @@ final class SealedRuntime: @unchecked Sendable {
     private var current: (path: String, files: FileStamps)?
     private var copies: [Descriptor] = []
 
-    /// The most sealed copies of crun, which gets a new one each time it is upgraded.
+    /// The maximum number of sealed copies of crun; each upgrade of crun adds a copy.
     ///
     /// Old copies are kept, since conmon may be about to execute one.
     private static let copiesMax = 16

@@ -44,10 +44,12 @@ extension BundleWriter {
         return arguments
     }
 
-    /// Copies `config.json` for device hooks that run as root in the task's user namespace.
+    /// Makes a readable copy of `config.json` for device hooks that run as root of the task's user
+    /// namespace.
     ///
-    /// The file holds the task's environment, and others on the node may share that root's host
-    /// IDs. So the copy is in a private folder, exposed only in the monitor's mount namespace.
+    /// The file holds the task's environment, and other processes on the node may have the same
+    /// host IDs as the hooks. So the copy is in a private folder, exposed only in the monitor's
+    /// mount namespace.
     func writeCopyForHooks(
         _ document: [UInt8], of plan: ContainerPlan, _ paths: ContainerPaths
     ) throws(RunnerError) {
@@ -92,7 +94,7 @@ extension BundleWriter {
         _ list: [CDISpec.Hook], _ paths: ContainerPaths, to document: inout OCIConfiguration
     ) {
         var hooks = Dictionary(grouping: list, by: \.stage).mapValues { $0.map(\.call) }
-        // `createContainer` hooks write to the root, so make it read-only only after them.
+        // Make the root file system read-only after the `createContainer` hooks, which write to it.
         if document.root.readonly, hooks["createContainer"] != nil, !configuration.isRunc,
             let mount = Programs.locate("mount", in: ["/usr/bin", "/bin"])
         {
@@ -103,8 +105,8 @@ extension BundleWriter {
             hooks["createContainer"]?.append(.init(path: "/bin/sh", args: arguments, env: []))
         }
         guard !hooks.isEmpty else { return }
-        // Set PATH: runc gives a hook with no environment the task's own, including LD_PRELOAD
-        // (CVE-2025-23266).
+        // Always set PATH: if a hook has no environment, runc passes it the task's environment,
+        // including LD_PRELOAD (CVE-2025-23266).
         document.hooks = hooks.mapValues { calls in
             calls.map { call in
                 var call = call

@@ -14,7 +14,10 @@ struct CurrentDevices {
     private static let controlNodes =
         ["/dev/kfd", "/dev/dxg", "/dev/vfio/vfio"] + GPUDriver.controlNodes
 
-    /// Drops stale entries; `all` must have resolved device nodes, and list later folders first.
+    /// Drops the device entries that a newer entry supersedes.
+    ///
+    /// The entries in `all` must have their device nodes resolved, and those from later CDI folders
+    /// must come first.
     init(_ all: [Entry]) {
         let sets = Set(all.map(\.nodes))
         // Only an entry for a single device may supersede another entry.
@@ -34,7 +37,8 @@ struct CurrentDevices {
         }
     }
 
-    /// Whether `newer` supersedes `older`: it is in a later CDI folder, or a MIG slice of `older`.
+    /// Whether `newer` supersedes `older`, with which it shares a device node: `newer` comes from a
+    /// later CDI folder, or is a MIG slice of `older`.
     private static func replaces(_ newer: Entry, _ older: Entry) -> Bool {
         let wins =
             newer.rank == older.rank ? isSlice(newer) && !isSlice(older) : newer.rank > older.rank

@@ -76,7 +76,9 @@ package struct DeviceCatalog: Sendable {
         }
     }
 
-    /// Drops unusable NVIDIA cards; with `fillsIn`, adds the usable ones if no spec has GPUs.
+    /// Removes unusable NVIDIA GPUs from the catalog.
+    ///
+    /// If `fillsIn` is set and no CDI spec lists GPUs, also adds the usable GPUs.
     package mutating func apply(_ roll: GPUCensus.Roll, fillsIn: Bool) {
         problems += roll.problems
         entries.removeAll { $0.minor.map { roll.usable[$0] == nil } ?? false }
@@ -168,7 +170,8 @@ package struct DeviceCatalog: Sendable {
                 entry.paths[node.identity] = node.description.path
             }
             let own = Set(entry.paths.keys)
-            // Under WSL the GPU has no device node of its own, so use the spec's shared one.
+            // Under WSL a GPU has no device node of its own, so use the device nodes that all
+            // devices of the CDI spec share.
             let hasOneDevice = entry.spec.devices.allSatisfy { device in
                 device.edits.nodes.allSatisfy { node in
                     entry.spec.edits.nodes.contains {

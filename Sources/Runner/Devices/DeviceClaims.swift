@@ -69,7 +69,8 @@ final class DeviceClaims: @unchecked Sendable {
         }
     }
 
-    /// Saves a container's device assignment for a restarted daemon; call before it has a process.
+    /// Saves a container's device assignment, so that a restarted daemon can find it; call this
+    /// before the container has any process.
     func record(groups: @autoclosure () -> [UInt32], _ paths: ContainerPaths) throws(RunnerError) {
         guard var record = record(of: paths) else { return }
         record.groups = groups()

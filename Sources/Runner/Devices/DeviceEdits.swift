@@ -86,7 +86,7 @@ struct DeviceEdits {
         for group in edits.groups where !groups.contains(group) { groups.append(group) }
     }
 
-    /// Merges variables: the devices' override the image's, and the user's override both.
+    /// Merges environment variables in order of rising precedence: image, devices, user.
     func environment(between image: [String], and user: [String]) -> [String] {
         environment.isEmpty ? image : BundleWriter.merge(image, environment + user)
     }

@@ -19,8 +19,9 @@ package struct DeviceInventory: Sendable {
 
     /// Makes an inventory of all GPUs, plus the other device classes listed in `wanted`.
     ///
-    /// Each count caps how many devices of that resource tasks may use. A resource without devices
-    /// is a plain counter, except for `gpu` while a CDI spec is unreadable or still expected.
+    /// Each count in `wanted` caps how many devices of that class tasks may use. A resource that no
+    /// CDI spec describes is only counted, with no devices assigned. `gpu` does not fall back to
+    /// counting while a CDI spec is unreadable or still expected.
     package init(
         _ catalog: DeviceCatalog, counts wanted: [String: UInt32], expectsGPUSpec: Bool = false
     ) {

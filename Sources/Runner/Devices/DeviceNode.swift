@@ -1,6 +1,6 @@
 import Glibc
 
-/// A device node of a CDI spec, completed and corrected from the host's file.
+/// A device node from a CDI spec, with missing or wrong fields taken from the host's device file.
 struct DeviceNode: Sendable {
     /// The device node as the CDI spec describes it.
     let description: OCIConfiguration.Device
@@ -8,7 +8,8 @@ struct DeviceNode: Sendable {
     let hostPath: String
     /// The device cgroup's access rights, a subset of `rwm`.
     let permissions: String
-    /// A message if the spec's major and minor numbers differ from the host's.
+    /// A message, set if the device's major and minor numbers in its CDI spec differ from those on
+    /// the host.
     private(set) var discrepancy: String?
 
     /// The major number of `/dev/null` and its like, which every container has anyway.
@@ -63,7 +64,8 @@ struct DeviceNode: Sendable {
         return device
     }
 
-    /// The group that users other than the device's owner need to open it; `nil` if none.
+    /// The group that a non-owner must belong to in order to open the device; `nil` if none
+    /// applies.
     var openingGroup: UInt32? {
         description.fileMode & 0o066 == 0o060 && description.gid != 0 ? description.gid : nil
     }

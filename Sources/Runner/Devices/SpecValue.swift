@@ -8,7 +8,8 @@ struct SpecValue {
     /// The value's path, such as `devices[0].name`; empty for the whole file.
     private let path: String
 
-    /// The deepest nesting, in brackets and columns of indentation; the parser is recursive.
+    /// The maximum nesting depth, counted in brackets and columns of indentation; it protects the
+    /// recursive parser's stack.
     private static let depthMax = 200
 
     /// Parses a whole file.

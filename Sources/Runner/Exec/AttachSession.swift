@@ -4,7 +4,8 @@ import Model
 
 /// Sends a client's input to a task's main program, through conmon's attach socket.
 ///
-/// Output comes from the task's log, where it can be read again. Input is delivered once.
+/// Input is delivered only once. The client reads output from the task's log, so output can be
+/// replayed.
 final class AttachSession: SessionEndpoint {
     enum Kind: String {
         /// A byte stream from the client, up to EOF.

@@ -1,7 +1,8 @@
 import Foundation
 import Model
 
-/// The OCI process description for an exec session: the task's own, with the session's overrides.
+/// The OCI process description for an exec session: a copy of the task's description, with the
+/// session's settings applied.
 struct ExecProcessSpec {
     /// The OCI process specification, as JSON for the runtime.
     let json: Data
@@ -63,7 +64,7 @@ struct ExecProcessSpec {
         description["cwd"] = place
         description["capabilities"] = capabilities
         description["terminal"] = program.terminal != nil
-        // The runtime may apply the terminal size late, which the program sees as a resize.
+        // Set the terminal size up front; if applied late, it looks like a resize to the program.
         description["consoleSize"] = program.terminal.map {
             ["height": Int($0.rows), "width": Int($0.columns)]
         }

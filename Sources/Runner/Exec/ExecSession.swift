@@ -89,7 +89,7 @@ final class ExecSession: SessionEndpoint {
         var ends = SessionPump.Ends(witness: witness)
         let limit = Int32(ExecSession.startTimeMax / .milliseconds(1))
         let terminal = Descriptor(magpie_receive_descriptor(listener.number, witness.number, limit))
-        // No terminal means that the runtime is about to exit with an error.
+        // If the runtime sent no terminal descriptor, it is about to exit with an error.
         guard let terminal else { return ends }
         ends.outputs = [(terminal, .stdout)]
         ends.inputKind = .terminal

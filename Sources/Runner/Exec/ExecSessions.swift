@@ -3,14 +3,15 @@ import Model
 
 /// Exec and attach sessions with this node's containers.
 final class ExecSessions: @unchecked Sendable {
-    /// The most concurrent exec sessions on the node; a job may have a step on each core.
+    /// The node's limit on concurrent exec sessions, high enough for a Slurm step on every core.
     static let countMax = max(64, 2 * ProcessInfo.processInfo.processorCount)
 
     /// A session that has not been closed.
     private struct OpenSession {
         var container: ContainerID
         var pump: SessionPump
-        /// Whether this is an attach session, which feeds the task's input; the input outlives it.
+        /// Whether this is an attach session, which writes to the task's standard input; that input
+        /// stays open when the session ends.
         var isInput = false
     }
 
@@ -20,7 +21,8 @@ final class ExecSessions: @unchecked Sendable {
     private let lock = NSLock()
     private var sessions: [ExecSessionKey: OpenSession] = [:]
     private var inputs: [ContainerID: SessionPump] = [:]
-    /// The last session number; starts at random, to avoid an earlier daemon's file names.
+    /// The last session number; the first is random, so that session files do not clash with an
+    /// earlier daemon's.
     private var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
 
     init(runtime: ContainerRuntime, isRunning: @escaping @Sendable (ContainerID) -> Bool) {
@@ -96,7 +98,8 @@ final class ExecSessions: @unchecked Sendable {
     private func openInput(_ id: ContainerID, _ key: ExecSessionKey) -> ExecSessionReply {
         let pump: SessionPump? = lock.withLock {
             guard let pump = inputs[id] else { return nil }
-            // The newest session wins: a client that lost its node reconnects through another.
+            // Replace any older input session, since its client may be reconnecting via another
+            // node.
             sessions = sessions.filter { !($0.value.isInput && $0.value.container == id) }
             sessions[key] = OpenSession(container: id, pump: pump, isInput: true)
             return pump

@@ -8,7 +8,7 @@ import Model
 ///
 /// Every method runs on the pump's thread.
 protocol SessionEndpoint: AnyObject {
-    /// Opens the program's side, and returns its descriptors; the pump closes them.
+    /// Opens the descriptors that connect the session to its program; the pump will close them.
     func open() throws(ContainerFailure) -> SessionPump.Ends
     /// Called when the program has ended; returns how it ended.
     func ended() -> ExecSessionEnd
@@ -24,7 +24,8 @@ protocol SessionEndpoint: AnyObject {
 final class SessionPump: @unchecked Sendable {
     typealias Answer = @Sendable (ExecSessionReply) -> Void
 
-    /// The program-side descriptors; each is closed once neither input nor output uses it.
+    /// The descriptors that connect the session to its program; each is closed once it is needed
+    /// for neither input nor output.
     struct Ends {
         /// The descriptor to which the client's input is written.
         var input: Descriptor?
@@ -247,7 +248,8 @@ final class SessionPump: @unchecked Sendable {
         lock.withLock {
             if isClosing { return true }
             guard ContinuousClock.now - lastHeard > silenceMax else { return false }
-            // A timeout closes only an attach session's input; the pump runs until conmon exits.
+            // For an attach session, a client timeout just closes the input; the pump keeps running
+            // until conmon exits.
             if !endsWithSilence, end == nil, ends.inputKind == .packets { input.abandon() }
             return endsWithSilence || end != nil
         }
@@ -278,7 +280,7 @@ final class SessionPump: @unchecked Sendable {
         for step in steps { step() }
     }
 
-    /// The thread's longest sleep, and so how late a timeout may fire.
+    /// The longest that the pump's thread sleeps, which bounds how late a timeout can fire.
     private var sleepMilliseconds: Int32 {
         lock.withLock { reader != nil || writer != nil } || drainUntil != nil ? 100 : 1_000
     }

@@ -3,10 +3,10 @@ import Model
 /// Keeps a container alive for background processes that outlive its program
 /// (`Docs/Internals/Decisions/0090`).
 extension ContainerPlan {
-    /// Whether the program needs `magpie-chunk` as its parent process.
+    /// Whether `magpie-chunk` must be added as the parent process of the task's program.
     ///
-    /// Array members already run under it. On a terminal the program must be the session leader,
-    /// and its exit sends SIGHUP to the other processes.
+    /// A chunk of several array members already has that parent. A program on a terminal must be
+    /// the session leader itself, and its exit sends SIGHUP to the other processes.
     var needsParent: Bool {
         spec.options.terminal == nil && spec.chunk?.hasSeveralMembers != true
             && Rank(spec)?.isIdle != true
@@ -20,8 +20,8 @@ extension ContainerPlan {
         var plan = self
         let grace = max(spec.grace.nanoseconds / 1_000_000, 0)
         plan.spec.command = [Self.chunkProgramTarget, "--parent", "\(grace)"] + spec.command
-        // Raise the process limit for `magpie-chunk` only if the user set limits: a raised default
-        // would be mistaken for the user's choice.
+        // Add one to the process limit for `magpie-chunk`, but only if the user set limits: a
+        // changed default would look like a limit that the user set.
         if spec.asksForLimits { plan.allowOwnProcess() }
         if !ownFiles.contains(where: { $0.target == Self.chunkProgramTarget }) {
             plan.mountOwn(program, at: Self.chunkProgramTarget)

@@ -2,7 +2,7 @@ import Glibc
 
 /// The notes on a container's leftover processes, written by `Sources/Chunk/leftovers.c`.
 ///
-/// The task can write the file too, but can only misreport itself.
+/// The task can write to the notes file too, but false notes affect only that task.
 struct LeftoverNotes {
     /// The notes file's path in the container.
     static let target = "/dev/.magpie-notes"
@@ -11,7 +11,8 @@ struct LeftoverNotes {
     private(set) var hasExitedBeforeStop = false
     /// Whether the program is a shell whose children all exited with 0 after the stop signal.
     private(set) var haveChildrenExited = false
-    /// The container path of a file that a killed process was writing; empty for none.
+    /// Set if a leftover process was killed while writing: the container path of its file, or empty
+    /// if no path is known.
     private(set) var writtenFile: String?
     /// The files that were open for writing when a stop killed the program and its children.
     private(set) var openFiles: [[UInt8]] = []
@@ -37,7 +38,8 @@ struct LeftoverNotes {
         }
     }
 
-    /// Lists the array members that succeeded without a file to download; `nil` if none did.
+    /// Lists the array members that succeeded but produced no file to download; `nil` if there are
+    /// none.
     var membersWithoutResult: String? {
         guard !idleMembers.isEmpty else { return nil }
         let names = idleMembers.prefix(Self.namedMembersMax).map { "\($0)" }
@@ -46,14 +48,15 @@ struct LeftoverNotes {
                 ? " and \(idleMembers.count - names.count) more" : "")
     }
 
-    /// The file's real path on the host.
+    /// The host path of the notes file, with symlinks resolved.
     ///
-    /// It is in the writable layer, so it counts as the task's disk use. The `/dev` mount hides it.
+    /// The file is in the writable layer, so it counts towards the task's disk use. In the
+    /// container, the `/dev` mount hides that location.
     static func source(of paths: ContainerPaths) -> String {
         Files.realPath(paths.layer) + "/upper" + target
     }
 
-    /// Makes the empty file, which every user of the container can write.
+    /// Creates an empty notes file that every user in the container can write to.
     static func create(for paths: ContainerPaths) throws(RunnerError) {
         try Files.makeDirectory("\(upper(of: paths))/dev", mode: 0o755)
         try Files.write([], to: upper(of: paths) + target)

@@ -131,7 +131,8 @@ struct ContainerLogs {
         return deleted
     }
 
-    /// Registers an earlier daemon's raw logs; returns those beyond the retention limit.
+    /// Registers the log files that an earlier daemon left; returns the containers whose logs
+    /// exceed the retention limit.
     func adopt(ofContainers known: Set<ContainerID>, sweep: BlockingQueue) -> [ContainerID] {
         let directory = "\(configuration.dataDirectory)/logs"
         let names = Files.names(in: directory)

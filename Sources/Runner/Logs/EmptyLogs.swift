@@ -4,8 +4,8 @@ import Model
 
 /// Remembers which expired logs were empty, so that they are not reported as lost.
 ///
-/// Each task has one symbolic link whose target lists the attempts. Such a link takes no disk
-/// block, and nothing ever lists the directory.
+/// Each task has one symlink, whose target text lists the attempts with empty logs. This is cheap:
+/// a short symlink takes no disk block, and the directory of symlinks is never listed.
 final class EmptyLogs: Sendable {
     private let directory: String
     private let lock = NSLock()

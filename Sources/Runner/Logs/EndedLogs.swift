@@ -24,7 +24,8 @@ final class EndedLogs: Sendable {
             guard let ended = Files.written(paths.endedMark) ?? Files.written(paths.log) else {
                 return nil
             }
-            // Count at most the size limit: any excess is trimmed once followers have read it.
+            // Cap the size at the log's limit, since any excess is trimmed once followers have read
+            // it.
             let usual = configuration.logSizeBytesMax(memberCount: paths.memberCount)
             let size = min(LogReader(directory: paths.log).sizeBytes, usual)
             return LogExpiry.Log(

@@ -55,7 +55,8 @@ final class LogChanges: Sendable {
             group.addTask { [self] in
                 await withCheckedContinuation { continuation in
                     let waits = lock.withLock {
-                        // The timeout may fire before this task runs; nothing would wake it then.
+                        // Do not wait if the log changed, or if the timeout already fired: no
+                        // wake-up would follow.
                         guard state.counts[id] ?? 0 == seen, !Task.isCancelled else { return false }
                         state.waiters[id, default: [:]][number] = continuation
                         return true

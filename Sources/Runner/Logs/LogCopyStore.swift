@@ -4,10 +4,10 @@ package import Model
 
 /// Keeps the tails of other nodes' logs, so that they can be read when those nodes are gone.
 ///
-/// Each log has one file of excerpts, each prefixed with a 4-byte length. A copy holds about
-/// `copySizeBytesMax`, and all together `sizeBytesMax`; the least recently written are evicted
-/// first. Each task keeps as many attempts' copies as a node keeps of its own logs. Files are not
-/// fsynced: copies are best-effort.
+/// Each copy is one file of excerpts, each prefixed with a 4-byte length. One copy is limited to
+/// about `copySizeBytesMax`, and the whole store to `sizeBytesMax`; the least recently written
+/// copies are evicted first. The limit on attempts per task is the same as for the node's own logs.
+/// Files are not fsynced: copies are best-effort.
 package final class LogCopyStore: @unchecked Sendable {
     private let directory: String
     private let sizeBytesMax: Int
@@ -34,7 +34,8 @@ package final class LogCopyStore: @unchecked Sendable {
     static let roomBytesMin = 4 << 10
     /// The default limit on the total size of a node's copies, in bytes.
     package static let sizeBytesUsual = 256 << 20
-    /// The most log copies kept, since they can stay for days and a starting daemon scans them all.
+    /// The maximum number of log copies; a limit is needed because copies can stay for days, and
+    /// the daemon scans them all at startup.
     static let countMax = 8_192
 
     /// Opens the store, and finds the copies that an earlier daemon left.
@@ -65,12 +66,13 @@ package final class LogCopyStore: @unchecked Sendable {
         queue.async { [self] in append(chunk, id) }
     }
 
-    /// Removes a copy, and those of earlier attempts of its task; returns at once.
+    /// Removes, in the background, the log copies of a container and of its task's earlier
+    /// attempts.
     package func remove(_ id: ContainerID) {
         queue.async { [self] in forget(id) }
     }
 
-    /// Reads a copy from `start` on; answers `nil` if there is no copy.
+    /// Reads this node's copy of a container's log from `start`; answers `nil` if there is no copy.
     package func read(
         _ id: ContainerID, from start: LogStart, _ answer: @escaping @Sendable (LogChunk?) -> Void
     ) {

@@ -1,9 +1,10 @@
 import Model
 
-/// Decides when to delete removed containers' log files, long before their tasks are collected.
+/// Decides when to delete the log files of removed containers, which happens long before their
+/// tasks are collected.
 ///
-/// A log is redundant if it is empty or stored as a tree. Only the oldest logs are ever examined.
-/// The count and size limits also bound the work of a starting daemon.
+/// A log's files are redundant if the log is empty or in the blob store. Only the oldest logs are
+/// ever examined. The count and size limits also bound the daemon's work at startup.
 struct LogExpiry {
     /// A raw log whose container was removed.
     struct Log: Hashable {
@@ -13,16 +14,22 @@ struct LogExpiry {
         var isRedundant: Bool
     }
 
-    /// How long an ended log's files are kept if it is empty or stored as a tree; else the minimum.
+    /// How long the files of an ended log are kept if the log is empty or in the blob store.
+    ///
+    /// Other logs are kept at least this long.
     static let age: Duration = .seconds(3_600)
-    /// The most logs kept as files though empty or stored as trees; the oldest are deleted first.
+    /// The maximum number of redundant logs (empty, or already in the blob store) that stay on disk
+    /// as files; the oldest are deleted first.
     static let redundantCountMax = 2_048
-    /// If more logs than this are not stored as trees, those older than `age` are deleted.
+    /// The limit on logs that have no copy in the blob store; above it, logs older than `age` are
+    /// deleted.
     static let unstoredCountMax = 4_096
-    /// If logs not stored as trees exceed this total size, those older than `age` are deleted.
+    /// The limit on the total size of logs that have no copy in the blob store; above it, logs
+    /// older than `age` are deleted.
     static let unstoredSizeBytesMax: UInt64 = 1 << 30
 
-    /// The logs that are empty or stored as trees, oldest first; `unstored` has the same order.
+    /// The logs that are empty or in the blob store, oldest first; `unstored` lists the other logs,
+    /// also oldest first.
     private var redundant: [Log] = []
     private var unstored: [Log] = []
     private var unstoredSizeBytes: UInt64 = 0

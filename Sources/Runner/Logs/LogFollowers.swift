@@ -12,7 +12,8 @@ struct LogFollowers {
     static let countMax = 64
 
     private struct Follower {
-        /// Where the reader's last read began; a lost reply is requested again from here.
+        /// The cursor at which the reader's last read began; if the reply is lost, the reader
+        /// retries from this cursor.
         var begin: LogCursor
         /// Where the reader's next read will begin.
         var next: LogCursor
@@ -27,9 +28,10 @@ struct LogFollowers {
     /// The logs allowed to exceed their size limit, because a slow reader still needs them.
     private var large: Set<ContainerID> = []
 
-    /// Adds a placeholder reader when a program or the daemon starts, since readers connect then.
+    /// Adds a placeholder reader, so that output is kept for the clients that connect just after a
+    /// program or the daemon starts.
     ///
-    /// `isAwaited` means that the reader may never connect.
+    /// `isAwaited` means that a client may never connect.
     mutating func expect(
         in id: ContainerID, at now: ContinuousClock.Instant, isAwaited: Bool = false
     ) {
@@ -79,7 +81,7 @@ struct LogFollowers {
 
     /// Forgets expired readers.
     ///
-    /// - Returns: The logs above their usual size, which may now be trimmable.
+    /// - Returns: The containers with oversized logs; trimming these logs may now be possible.
     mutating func expire(at now: ContinuousClock.Instant) -> [ContainerID] {
         followers = followers.compactMapValues { followers in
             let left = followers.filter { $0.end > now }

@@ -12,7 +12,7 @@ enum LogGap {
     /// The pattern of a record's leading timestamp, with `0` for any digit.
     private static let timeShape = Array("0000-00-00T00:00:00.000000000".utf8)
 
-    /// Whether the log already ends in a gap marker, or has too many segments for another.
+    /// Whether to add no gap marker: the log already ends in one, or has too many segments.
     static func isMarked(in reader: LogReader) -> Bool {
         let rotated = reader.segments.rotated
         guard let last = rotated.last else { return false }
@@ -31,7 +31,7 @@ enum LogGap {
         return true
     }
 
-    /// Whether the last record of a log that has ended was cut off by a full disk.
+    /// Whether a full disk truncated the last record of a finished log.
     static func hasTornEnd(_ reader: LogReader) -> Bool {
         guard let size = reader.files.size(of: "log"), size > 0,
             size.isMultiple(of: UInt64(pageSizeBytes))
@@ -39,7 +39,8 @@ enum LogGap {
         return reader.files.open("log")?.read(offset: size - 1, limit: 1) != [UInt8(ascii: "\n")]
     }
 
-    /// Finds a record that begins inside a line truncated by a full disk while no daemon ran.
+    /// Finds a log record that starts in mid-line, because a full disk truncated the previous
+    /// record while no daemon was running.
     ///
     /// A record dated before the line's own timestamp is just program output, and is ignored.
     ///

@@ -3,11 +3,12 @@ import Foundation
 import Glibc
 import Model
 
-/// Keeps a log's head when old output is trimmed, followed by a note of how much is missing.
+/// Preserves the beginning of a log when old output is trimmed, and appends a note of how much is
+/// missing.
 ///
-/// The head stays in segment 0, so cursors remain valid. After the note comes a file hole or, once
-/// segment 1 is deleted, the file's end. Readers of every version report both as a gap. The note is
-/// an ordinary record, with the missing byte count in its tag.
+/// The beginning stays in segment 0, so cursors remain valid. The note is followed by a file hole
+/// or, once segment 1 is deleted, by the end of the file; readers of every version report either as
+/// a gap. The note is an ordinary log record, with the missing byte count in its tag.
 struct LogHead {
     /// The bytes trimmed from the log segments after segment 0.
     struct Loss {
@@ -24,26 +25,28 @@ struct LogHead {
         let time: String
         /// Whether the kept records end in mid-line, so that the line must be ended first.
         var isLineOpen = false
-        /// The missing log bytes outside file holes: deleted, or overwritten by this note.
+        /// The log bytes that were deleted, or overwritten by this note; bytes lost to punched
+        /// holes are not counted.
         var removedBytes: UInt64 = 0
     }
 
     /// The most bytes retained at a log's start, including the note on missing output.
     static let sizeBytesMax: UInt64 = 1 << 20
-    /// The padded size of the missing-output note, so it can be rewritten in place during a read.
+    /// The fixed size of the note that output is missing; padding lets the note be rewritten in
+    /// place while the log is being read.
     private static let noteSizeBytes = 256
-    /// A hole's end offset must be at least this many times its start offset.
+    /// The minimum ratio of a file hole's end offset to its start offset.
     ///
-    /// Versions up to 0.5.0 find a stored hole's end by bisecting the whole segment, and must not
-    /// land before the hole.
+    /// Versions up to 0.5.0 find the end of a hole in a stored log by binary search over the whole
+    /// segment. This ratio keeps that search from probing the data before the hole.
     private static let holeFactor: UInt64 = 4
     private static let newline = UInt8(ascii: "\n")
 
     /// How much of the log's head is kept.
     let sizeBytes: UInt64
-    /// Whether array members share the log, which leaves the note about missing output blank.
+    /// Whether several array members share the log.
     ///
-    /// Each array member reports its own missing output.
+    /// If so, the note about missing output is left blank, since each array member reports its own.
     private let isShared: Bool
 
     init(segmentSizeBytes: UInt64, isShared: Bool) {
@@ -85,7 +88,8 @@ struct LogHead {
         return true
     }
 
-    /// Finds an earlier trim's missing-output note, before the hole or at the end of the file.
+    /// Finds the note about missing output that an earlier trim wrote, either just before the file
+    /// hole or at the end of the file.
     private static func note(in bytes: [UInt8]) -> Note? {
         let end =
             Data(bytes).range(of: Data([newline, 0])).map { $0.lowerBound + 1 } ?? bytes.count
@@ -98,7 +102,8 @@ struct LogHead {
         return Note(offset: UInt64(offset), time: time(of: bytes[offset...]), removedBytes: count)
     }
 
-    /// Places a missing-output note after the last line that fits, or inside an overlong line.
+    /// Chooses where the note about missing output goes: after the last whole line of the log's
+    /// retained beginning, or in mid-line if a line is too long.
     private func newNote(in bytes: [UInt8], segmentSizeBytes size: UInt64) -> Note? {
         let room = Int(min(sizeBytes, size / Self.holeFactor)) - 2 * Self.noteSizeBytes
         let window = bytes.prefix(max(room, 0)).suffix(LogReader.blockSizeBytes)

@@ -31,7 +31,7 @@ final class LogPacker: Sendable {
         return tree
     }
 
-    /// Whether the blob store still has the tree that a raw log was stored as.
+    /// Whether the blob store still has the stored copy of a container's log.
     func isStored(_ paths: ContainerPaths) -> Bool {
         guard let tree = Files.text(paths.storedLogMark).flatMap({ BlobDigest(hex: $0) }) else {
             return false

@@ -2,9 +2,10 @@ import Model
 
 /// Finds the cursor a given number of lines or bytes before a log's end.
 extension LogReader {
-    /// The cursor at which the last `count` lines of `stream` begin; `nil` means stdout and stderr.
+    /// The cursor at which the last `count` lines of `stream` begin; a `nil` stream selects both
+    /// stdout and stderr.
     ///
-    /// Segments are read from their ends, so that the cost depends on what is shown.
+    /// Segments are read backwards, so the cost depends only on how much is shown.
     func place(ofLastLines count: UInt32, of stream: LogStream?) -> LogCursor {
         var counter = LineCounter(left: count, stream: stream)
         return firstPlaceBackwards { name, size in
@@ -22,7 +23,8 @@ extension LogReader {
         }
     }
 
-    /// The first offset that `find` returns, trying segments newest first; else the log's start.
+    /// Calls `find` on each segment, newest first, and returns the first match as a cursor; with no
+    /// match, returns the start of the log.
     private func firstPlaceBackwards(_ find: (_ name: String, _ size: UInt64) -> UInt64?)
         -> LogCursor
     {

@@ -1,10 +1,10 @@
 import Model
 
-/// Reads a container's log: segments of lines in the format of Kubernetes.
+/// Reads a container's log, whose segment files use the Kubernetes (CRI) log format.
 ///
-/// Each line is `TIME STREAM TAG TEXT`; tag `F` ends a line of output, `P` is a part of one.
-/// Rotation renames `log` to `log.N`; a cursor names the segment, so it survives rotation. No lock
-/// is needed: a read detects a concurrent rotation and retries.
+/// Each record is a line `TIME STREAM TAG TEXT`. Tag `F` ends a line of output, and `P` marks a
+/// partial line. Rotation renames `log` to `log.N`; a cursor holds the segment's number, so it
+/// survives rotation. No lock is needed: a read detects a concurrent rotation and retries.
 struct LogReader {
     let files: any LogFiles
 
@@ -146,7 +146,7 @@ struct LogReader {
             entry.endOffset = start + UInt64(begin)
             part.entries.append(entry)
         }
-        // A full read without a record's end is garbage; skip it to make progress.
+        // If a full buffer holds no complete record, it is garbage; skip it to make progress.
         part.isCut = bytes.count == limit
         if part.isCut, begin == 0 { begin = bytes.count }
         part.end = start + UInt64(begin)

@@ -47,7 +47,7 @@ final class LogRotator: Sendable {
         guard let size = Files.size("\(ContainerPaths(id, configuration).log)/log"),
             size > configuration.logSegmentSizeBytesMax || reserves.isLow(id, sizeBytes: size)
         else { return }
-        // Queue each log only once, since one that can't be rotated triggers this on every write.
+        // Queue each log only once, since a log that cannot be rotated gets here on every write.
         guard due.withLock({ $0.insert(id).inserted }) else { return }
         queue.async { [self] in
             _ = due.withLock { $0.remove(id) }
@@ -75,7 +75,7 @@ final class LogRotator: Sendable {
         }
     }
 
-    /// At daemon start, expects a log's followers to reconnect, so that trimming waits for them.
+    /// At daemon start, delays trimming a log so that the clients that followed it can reconnect.
     func expectFollowersAgain(of paths: ContainerPaths) {
         let reader = LogReader(directory: paths.log)
         let size = reader.files.size(of: "log") ?? 0
@@ -124,8 +124,8 @@ final class LogRotator: Sendable {
         else { return }
         let control = Descriptor(path: "\(paths.bundle)/ctl", O_WRONLY | O_NONBLOCK)
         guard let control else { return }
-        // The monitor dies if it can't create its next file, so create that file for it first. If
-        // the disk has no room for another file, trim the log in place instead.
+        // Create the monitor's next log file in advance, since the monitor dies if it fails to
+        // create the file. If the disk has no room for another file, trim the log in place instead.
         let hasNext = Descriptor(path: "\(paths.log)/log.tmp", O_WRONLY | O_CREAT) != nil
         guard hasNext else { return trim(id) }
         let segment = reader.segments.current
@@ -138,7 +138,8 @@ final class LogRotator: Sendable {
         // The monitor may exit just now, so block SIGPIPE.
         magpie_block_broken_pipes()
         guard write(control.number, request, request.count) == request.count else {
-            // The request failed, so the monitor keeps writing to the old file.
+            // Undo the rotation: the monitor was not told to reopen its log, so it still writes to
+            // the old file.
             if isMarked { unlink("\(paths.log)/log.\(segment + 2)") }
             rename(rotated, "\(paths.log)/log")
             return
@@ -147,7 +148,8 @@ final class LogRotator: Sendable {
         trim(id)
     }
 
-    /// Trims a log to its size limit by removing the oldest output after its head.
+    /// Trims a log to its size limit by deleting from the middle: the log's beginning and its
+    /// newest output are kept.
     private func trim(_ id: ContainerID, toAtMost bound: UInt64 = .max) {
         guard !packer.isPacking(id) else { return }
         let paths = ContainerPaths(id, configuration)
@@ -213,7 +215,8 @@ final class LogRotator: Sendable {
                 if kept < file.sizeBytes { magpie_punch_hole(file.path, 0, file.sizeBytes - kept) }
                 loss.holeBytes += Descriptor(path: file.path)?.firstRecord(from: 0) ?? 0
             } else if file.segment == segments.rotated.last {
-                // Keep the empty file: the current segment's number is derived from its name.
+                // Empty the newest rotated segment instead of deleting it, since its file name
+                // determines the current segment's number.
                 truncate(file.path, 0)
             } else {
                 Files.remove(file.path)

@@ -13,7 +13,8 @@ final class RetainedLogs: Sendable {
 
     /// Records an attempt's log.
     ///
-    /// - Returns: The task's oldest attempt, which is dropped from the index, if over the limit.
+    /// - Returns: If the task now has more than `attemptsMax` logs, its oldest attempt, which is
+    ///   dropped from the index.
     func add(_ id: ContainerID) -> ContainerID? {
         tokens.withLock { tokens in
             var known = tokens[id.task] ?? []
@@ -35,7 +36,8 @@ final class RetainedLogs: Sendable {
         }
     }
 
-    /// Forgets an attempt's log, and those of earlier attempts of the task; returns the earlier ones.
+    /// Forgets the logs of an attempt and of its task's earlier attempts; returns the earlier
+    /// attempts' containers.
     func remove(upTo id: ContainerID) -> [ContainerID] {
         tokens.withLock { tokens in
             guard let known = tokens[id.task] else { return [] }

@@ -3,10 +3,10 @@ import FileTrees
 package import Model
 import Synchronization
 
-/// Reads logs from their trees in the blob store, with the cursors that the live logs had.
+/// Reads logs from their trees in the blob store; cursors from before a log was stored stay valid.
 ///
-/// A log's tree holds its segments byte for byte, under their own names. Reading needs neither a
-/// runner nor disk space.
+/// A log's tree holds exact copies of its segment files, with the same names. Reading needs neither
+/// a runner nor disk space.
 package final class StoredLogs: Sendable {
     private let blobs: BlobStore
     private let windows = LogWindows()
@@ -60,7 +60,7 @@ private final class LogTree: LogFiles {
         sizes[name].map { Segment(tree: self, name: name, sizeBytes: $0) }
     }
 
-    /// Reads the cache-sized part that begins at `offset` in a log segment.
+    /// Reads up to `LogWindows.sizeBytes` of a log segment from `offset`, through the cache.
     private func window(of name: String, at offset: UInt64) -> [UInt8]? {
         let key = LogWindows.Key(tree: manifest.tree.digest, name: name, offset: offset)
         if let bytes = windows.bytes(for: key) { return bytes }

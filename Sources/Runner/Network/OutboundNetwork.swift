@@ -5,7 +5,8 @@ import Glibc
 package enum OutboundNetwork {
     private static let program = "slirp4netns"
     private static let device = "/dev/net/tun"
-    /// The task's subnet, a documentation range, since the usual 10.0.2.0/24 may hide a real one.
+    /// The task's subnet; it is a range reserved for documentation, since slirp4netns's default,
+    /// 10.0.2.0/24, could hide a real network.
     private static let subnet = "198.51.100.0/24"
     /// The address at which slirp4netns forwards DNS to the node's first name server.
     private static let nameServer = "198.51.100.3"
@@ -24,10 +25,11 @@ package enum OutboundNetwork {
         return "\(Files.failure("open", device)); as root, run: \(remedy)"
     }
 
-    /// A task's `resolv.conf`: the node's, with a first name server that the task can reach.
+    /// Builds a task's `resolv.conf` from the node's, replacing the first name server with
+    /// slirp4netns's DNS forwarder.
     ///
-    /// slirp4netns forwards only to the node's first server, so later reachable ones stay as
-    /// fallbacks.
+    /// The forwarder uses only the node's first server, so the other servers stay as fallbacks if
+    /// the task can reach them.
     static func resolverSettings(from node: String) -> String {
         var (lines, hasServer) = (["nameserver \(nameServer)"], false)
         for line in node.split(separator: "\n") {
@@ -62,8 +64,8 @@ package enum OutboundNetwork {
         let path = try Programs.find(program, package: program)
         let logPath = "\(paths.bundle)/network.log"
         let log = try Files.open(logPath, O_WRONLY | O_CREAT | O_TRUNC, to: "create")
-        // Run in a separate mount namespace: the slirp4netns sandbox unmounts everything, which
-        // would propagate to the node's shared mounts (under systemd, all of them).
+        // Run slirp4netns in its own mount namespace. Its sandbox unmounts everything, and that
+        // would propagate to the node's shared mounts; under systemd, all mounts are shared.
         let arguments =
             ["--nice", "--detach"] + resolverOptions + [
                 "--", path, "--configure", "--mtu=65520", "--cidr=\(subnet)",

@@ -19,10 +19,12 @@ struct Rank {
         gpuCount = Int(spec.resources.counts[ResourceCounts.gpu])
     }
 
-    /// Whether the rank only hosts the launcher's processes instead of running the command.
+    /// Whether the rank runs no command of its own, and only hosts the processes that rank 0's
+    /// launcher (such as `mpirun`) starts.
     var isIdle: Bool { hasLauncher && number > 0 }
 
-    /// Sets the rank's host name and variables, which override the image's but not the user's.
+    /// Sets the rank's host name and environment variables in `spec`; they override variables from
+    /// the image, but not those in `user`.
     func describe(in spec: inout TaskSpec, below user: [String], _ notes: inout [String]) {
         let address = hosts.roster.entries[number].address
         let interface = NetworkInterface.holding(address.ip)

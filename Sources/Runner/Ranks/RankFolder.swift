@@ -33,7 +33,8 @@ package struct RankFolder: Sendable {
         (container, directory) = (paths.id, "\(paths.bundle)/rank")
     }
 
-    /// Fills the folder, and returns a plan that mounts it and `magpie-chunk` (at `program`).
+    /// Writes the rank's roster and host files to this folder, and returns `plan` with mounts for
+    /// the folder and for `magpie-chunk`, whose host path is `program`.
     func stage(_ rank: Rank, _ plan: ContainerPlan, program: String, stopSignal: Int32) throws
         -> ContainerPlan
     {
@@ -64,7 +65,7 @@ package struct RankFolder: Sendable {
     /// Whether this rank runs `magpie-idle`, waiting for work from another rank's launcher.
     var isIdle: Bool { Files.exists(idleMark) }
 
-    /// The container's task, and the ranks it may reach; `nil` if the task has no launcher.
+    /// The container's task, and the hosts of that task's ranks; `nil` if the task has no launcher.
     package var attempt: (task: TaskID, hosts: RankHosts)? {
         guard let task = Files.text(taskFile).flatMap({ TaskID($0) }),
             let roster = Files.read(rosterFile).flatMap({ try? Roster(decoding: $0) })
@@ -81,7 +82,8 @@ package struct RankFolder: Sendable {
 }
 
 extension ExecProgram {
-    /// Runs a shell command whose children outlive the session and our daemon, as MPI needs.
+    /// Describes a shell command whose child processes survive the end of the exec session and a
+    /// daemon restart, as MPI requires.
     package init(remoteShellCommand command: String) {
         let unmarked = #"unset \#(ExecSession.mark); exec /bin/sh -c "$1""#
         self.init(command: ["/bin/sh", "-c", unmarked, "sh", command])

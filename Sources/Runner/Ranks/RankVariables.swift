@@ -8,7 +8,8 @@ struct RankVariables {
 
     private var roster: Roster { rank.hosts.roster }
 
-    /// The `NAME=VALUE` settings to add; `spec` must already have its image and user variables.
+    /// The `NAME=VALUE` variables to add for the rank; `spec` must already contain the variables
+    /// from the image and from the user.
     func settings(for spec: TaskSpec) -> [String] {
         let given = Set(spec.environment.map { String($0.prefix { $0 != "=" }) })
         var all = own + torch + interfaces
@@ -73,9 +74,10 @@ struct RankVariables {
         ]
     }
 
-    /// Selects Open MPI's interfaces, by subnet if possible, since names may differ between nodes.
+    /// Selects Open MPI's network interfaces, by subnet if possible.
     ///
-    /// Open MPI uses rank 0's values everywhere, and rejects an include list with an exclude list.
+    /// Open MPI uses rank 0's settings on all nodes, where interface names may differ. It also
+    /// rejects an include list if an exclude list is set.
     private func openMPIInterfaces(unless given: Set<String>) -> [String] {
         guard let interface else { return [] }
         let isOneSubnet =

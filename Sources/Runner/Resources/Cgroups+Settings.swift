@@ -8,7 +8,7 @@ extension Cgroups {
         ["", "/memory", "/pids"].contains { Files.exists("\(root)\($0)\(group)") }
     }
 
-    /// Whether a container has a cgroup; a rootless daemon may have created it without one.
+    /// Whether a container has a cgroup; a rootless node's containers may have none.
     func hold(_ paths: ContainerPaths) -> Bool {
         isUsable && (RootlessUser.current == nil || Self.exists(paths.group))
     }

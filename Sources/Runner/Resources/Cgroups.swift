@@ -112,7 +112,8 @@ struct Cgroups: Sendable {
         guard let charged = chargedMemory(of: group),
             let lines = text(group, "memory", v1: "memory.stat", v2: "memory.stat")
         else { return nil }
-        // On v1, read kernel memory as a whole: its caches have no counter.
+        // Cgroup v1 has no counter for the kernel's caches, so read its total kernel memory
+        // instead.
         let kernel =
             isUnified ? nil : number(group, "memory", v1: "memory.kmem.usage_in_bytes", v2: "")
         return MemoryReading(

@@ -48,7 +48,8 @@ struct ContainerResources {
         peaks.stop()
     }
 
-    /// Fails a container whose limits are not enforced, or adds a note if its task allows that.
+    /// Fails a container whose limits are not enforced; if its task accepts best-effort limits,
+    /// only adds a note.
     ///
     /// Limits are read back after creation, since the kernel may not have applied them.
     func checkLimits(_ spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String])

@@ -52,14 +52,18 @@ struct DiskLedger {
             || free >= comfortable && free <= baselineFree / 4 * 3
     }
 
-    /// Whether a measurement may become the baseline, given the free space before and after it.
+    /// Whether a measurement of the tasks' disk use may become the new baseline.
     ///
-    /// It must have been due, and free space must not have run low during it.
+    /// `before` and `after` are the free space at its start and end. The measurement must have been
+    /// due, and free space must not have crossed below `comfortable` meanwhile.
     func isSettled(before: UInt64, after: UInt64) -> Bool {
         isDue(free: before) && (before < comfortable || after >= comfortable)
     }
 
-    /// The task to stop, if any; those in `unfinished` are only partly measured in `uses`.
+    /// Returns the container to stop for filling the disk, if any.
+    ///
+    /// `uses` is each container's disk use; for the containers in `unfinished`, it is a partial
+    /// count.
     func culprit(
         free: UInt64, uses: [ContainerID: UInt64], unfinished: Set<ContainerID> = []
     ) -> ContainerID? {
@@ -72,6 +76,6 @@ struct DiskLedger {
         return largest.1
     }
 
-    /// The free space below which a measurement is too close to `floor` to serve as a baseline.
+    /// A margin above `floor`: with less free space, a measurement is not trusted as a baseline.
     private var comfortable: UInt64 { floor + floor / 4 }
 }

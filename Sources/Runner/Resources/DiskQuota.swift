@@ -51,7 +51,8 @@ struct DiskQuota: Sendable {
         throw RunnerError("could not set a disk quota on \(layer): no project ID is free")
     }
 
-    /// Sets a layer's disk limit while it is empty, since only new files inherit the limit.
+    /// Sets a writable layer's disk quota; call this while the layer is empty, since the quota
+    /// covers only files created afterwards.
     func limitLayer(_ spec: TaskSpec, _ paths: ContainerPaths) throws(ContainerFailure) {
         guard let bytes = spec.options.diskBytes, isEnforced || !spec.options.isBestEffort
         else { return }

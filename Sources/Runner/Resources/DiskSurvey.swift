@@ -2,10 +2,10 @@ import CShims
 import Glibc
 import Model
 
-/// Adds up what one running container has written to the node's disk, a slice at a time.
+/// Incrementally adds up what one running container has written to the node's disk.
 ///
-/// That is its writable layer, its log, what it has made or changed in `/work`, and deleted files
-/// that it holds open.
+/// The total covers the writable layer, the log, new or changed files in `/work`, and deleted files
+/// that are still open.
 final class DiskSurvey {
     struct Use {
         var bytes: UInt64 = 0

@@ -2,7 +2,7 @@ import Glibc
 import Model
 import Synchronization
 
-/// Picks the task that must end before the disk of the data directory is full.
+/// Picks a task to stop when the data directory's disk is about to fill up.
 final class DiskWatch: Sendable {
     /// A running container.
     struct Writer: Sendable {
@@ -48,7 +48,7 @@ final class DiskWatch: Sendable {
     /// The current free space; `nil` when the file system does not report it.
     var space: DiskSpace? { DiskSpace(of: directory).flatMap { $0.totalSizeBytes > 0 ? $0 : nil } }
 
-    /// Checks free space, and measures the tasks if it changed a lot; may block.
+    /// Checks free disk space and, after a large change, measures each task's disk use; may block.
     ///
     /// - Parameters:
     ///   - writers: The running containers.
@@ -81,7 +81,8 @@ final class DiskWatch: Sendable {
         state.inodes.rebase(free: before.map(\.inodes).max() ?? 0, uses: [:])
     }
 
-    /// Measures all tasks in turns, so that one with a million files does not hide a fast writer.
+    /// Measures the tasks' disk use round-robin, so that a task with a million files cannot delay
+    /// finding a task that writes fast.
     private func survey(_ writers: [ContainerID: Writer], _ state: inout State) -> Victim? {
         let surveys = writers.mapValues { DiskSurvey($0.paths, processes: processes($0.paths)) }
         while let before = space?.free {

@@ -54,7 +54,8 @@ struct MemoryPeak: Equatable {
     mutating func add(_ reading: MemoryReading) {
         let newPeak = reading.chargedPeakBytes ?? 0
         let highest = max(reading.chargedBytes, newPeak > chargedPeakBytes ? newPeak : 0)
-        // The cache size at the peak is unknown, so take the larger of the two readings.
+        // The cache size at the peak is unknown, so use the larger of its previous and current
+        // size.
         let cache = max(cacheBytes, reading.cacheBytes)
         bytes = max(bytes, reading.workingBytes, highest - min(highest, cache))
         (chargedPeakBytes, cacheBytes) = (newPeak, reading.cacheBytes)

@@ -22,7 +22,8 @@ final class MemoryWatch: Sendable {
         var namedUseAtStart: UInt64
         /// The bytes used by the other tasks without `--memory` when this task was first seen.
         var othersAtStart: UInt64
-        /// When an array member was killed, and its chunk's PIDs then; `nil` once the member exits.
+        /// The time at which an array member was killed, and the PIDs in its chunk at that time;
+        /// reset to `nil` once that array member has exited.
         var memberEnded: (time: ContinuousClock.Instant, processes: Set<pid_t>)?
     }
 
@@ -46,7 +47,8 @@ final class MemoryWatch: Sendable {
         self.capacityBytes = capacityBytes
     }
 
-    /// Checks the tasks without `--memory`; returns any to kill, and the delay to the next check.
+    /// Checks the memory use of tasks without `--memory`; returns the task to kill, if any, and the
+    /// delay until the next check.
     func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: Victim?, next: Duration) {
         let division = pool.rebalance()
         let left = division.sharedAllowance - min(division.sharedAllowance, division.sharedUse)
@@ -65,7 +67,7 @@ final class MemoryWatch: Sendable {
         }
     }
 
-    /// Returns an OOM-killed task as a victim if other tasks' memory use caused the kill.
+    /// Reports an OOM-killed task as displaced if other tasks' memory use caused the kill.
     func bystander(_ paths: ContainerPaths, beside others: [ContainerPaths]) -> Victim? {
         let rest = others.reduce(0) { $0 + (cgroups.workingMemory(of: $1.sharedGroup) ?? 0) }
         let atStart = known.withLock { $0[paths.id]?.othersAtStart } ?? rest
@@ -119,20 +121,24 @@ final class MemoryWatch: Sendable {
         return victim
     }
 
-    /// Whether a task ran out of memory only because its node was overcommitted.
+    /// Whether a task that used `used` bytes ran out of memory only because its node was
+    /// overcommitted.
     ///
-    /// The other tasks must use at least `used / 2` bytes, or have grown by `used / 8`. Otherwise a
-    /// runaway task would be retried whenever a small task on the same node ends.
+    /// The other tasks must use at least half as much, or have grown by `used / 8` since the task
+    /// started. Without these thresholds, a runaway task would be retried whenever a small task on
+    /// its node ends.
     static func isCrowdedOut(using used: UInt64, others: UInt64, atStart: UInt64, capacity: UInt64)
         -> Bool
     {
         used < capacity && (others >= used / 2 || others - min(others, atStart) >= used / 8)
     }
 
-    /// Why the largest task without `--memory` is killed: `.outOfMemory` or `.displaced`.
+    /// Classifies the kill of the largest task without `--memory` as `.outOfMemory` or
+    /// `.displaced`.
     ///
-    /// It is displaced if it would fit but for the tasks with `--memory`, and their use (`named`)
-    /// exceeds its own (`used`) or has grown by `used / 8`. Sizes are in bytes.
+    /// The task counts as displaced if tasks with `--memory` crowded it out: it would fit without
+    /// them, and they either use more than it does (`named > used`) or have grown by `used / 8`
+    /// since it started. Sizes are in bytes.
     static func cause(
         forUsing used: UInt64, ofShared shared: UInt64, named: UInt64, namedAtStart: UInt64,
         capacity: UInt64

@@ -56,7 +56,7 @@ package struct OutsideLoad: Sendable {
                 ours.insert(id)
             }
             parents[id] = pid_t(fields[1])
-            // Skip init and systemd: they inherit ended tasks' CPU time by reaping conmon.
+            // Skip init and systemd: when they reap conmon, its task's CPU time is added to theirs.
             guard id != 1, !name.hasPrefix("(systemd)"),
                 Int(fields[36]).map(processors.contains) == true
             else { continue }

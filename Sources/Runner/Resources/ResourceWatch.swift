@@ -12,7 +12,7 @@ final class ResourceWatch: Sendable {
         var cause: EndCause
         /// The memory in use at the kill, without cache; set only for memory kills.
         var memoryBytes: UInt64?
-        /// The locations that hold much of the data that filled the disk.
+        /// Where the task wrote much of the data that filled the disk: its log, `/work`, or both.
         var largePlaces: Set<DiskSurvey.Place> = []
     }
 
@@ -63,7 +63,8 @@ final class ResourceWatch: Sendable {
         if pool.isShared(paths.id) { memoryPatrol.add(paths.id, paths) }
     }
 
-    /// Why an exited program was killed for its resource use, or was about to be; may block.
+    /// For a program that has exited, returns the resource overuse for which it was killed or was
+    /// about to be killed; may block.
     func verdict(on paths: ContainerPaths, wasKilledByKernel: Bool) -> Verdict? {
         // Check the disk again: the program may have filled it since the last check.
         if disk.space?.isShort == true { _ = checkDisk(diskPatrol.all) }

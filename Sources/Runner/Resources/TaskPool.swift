@@ -25,7 +25,8 @@ final class TaskPool: @unchecked Sendable {
         var sharedAllowance: UInt64
     }
 
-    /// How far the cgroup limit of tasks without `--memory` lies above the memory allowed to them.
+    /// The margin added to the memory allowance of tasks without `--memory` to get their shared
+    /// cgroup limit.
     let headroomBytes: UInt64
 
     /// The ratio of a login session's CPU weight to that of all tasks together.
@@ -49,7 +50,8 @@ final class TaskPool: @unchecked Sendable {
         headroomBytes = max(128 << 20, (capacity?.memoryBytes ?? 0) / 8)
         nodeGroup = configuration.nodeGroup
         sharedGroup = configuration.sharedGroup
-        // Reset an earlier daemon's quota: v1 refuses a task's quota above its parent's.
+        // Reset the CPU quota that an earlier daemon set, since cgroup v1 rejects a task's quota if
+        // it exceeds that of the parent cgroup.
         limitCPU()
     }
 
@@ -76,7 +78,7 @@ final class TaskPool: @unchecked Sendable {
         defer { lock.unlock() }
         weights[container] = cgroups.cpuWeight(of: group) ?? 0
         weighSharedGroup()
-        // Only the first container sets the limit; `rebalance` then keeps it up to date.
+        // Set the shared memory limit only for the first container; `rebalance` then updates it.
         guard weights.count == 1 || !isLimited else { return }
         try limitSharedMemory(by: division(namedUse: 0, sharedUse: 0))
     }
@@ -87,7 +89,8 @@ final class TaskPool: @unchecked Sendable {
     /// Measures the tasks' memory, and updates the cgroup limit for those without `--memory`.
     func rebalance() -> Division {
         let (named, shared) = lock.withLock { (Array(reserved.keys), Array(weights.keys)) }
-        // With plenty of free memory, totals that include cache suffice; skip measuring tasks.
+        // While plenty of memory is free, do not measure each task: the cgroups' totals are precise
+        // enough, although they include cache.
         let all = cgroups.chargedMemory(of: nodeGroup) ?? .max
         let isAmple = all <= (capacity?.memoryBytes ?? 0) / 2
         let sharedUse =
@@ -141,9 +144,10 @@ final class TaskPool: @unchecked Sendable {
         cgroups.setCPUWeight(weights.values.reduce(0, &+), of: sharedGroup)
     }
 
-    /// The memory allowed to tasks without `--memory`: `left`, but at least their reservations.
+    /// The memory allowed to tasks without `--memory`: what the other tasks leave (`left`), but at
+    /// least the sum of their own reservations.
     ///
-    /// The reservations exceed `left` only after a daemon restart with a lower `--memory`.
+    /// That sum exceeds `left` only after the daemon restarts with a lower `--memory`.
     private func allowance(of left: UInt64) -> UInt64 {
         let floor = UInt64(weights.count) * Resources.defaultRequest.memoryBytes
         return max(left, min(floor, capacity?.memoryBytes ?? 0))

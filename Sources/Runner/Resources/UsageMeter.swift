@@ -16,7 +16,8 @@ final class UsageMeter: @unchecked Sendable {
     /// Held during a measurement of all containers, so that slow ones do not pile up.
     private let measuring = DispatchSemaphore(value: 1)
 
-    /// A rate is taken over at least this long, so that a program's start-up does not count as load.
+    /// The shortest window for measuring a usage rate, so that a program's start-up does not count
+    /// as load.
     private static let windowMin: Duration = .seconds(1)
 
     /// Starts metering a new container from zero; adopted containers skip this.

@@ -1,7 +1,8 @@
 extension ContainerRunner {
-    /// Builds the root file system of tasks without an image; returns a note if `/etc` lacks files.
+    /// Builds the root file system for tasks without an image; returns a note if files of the
+    /// host's `/etc` were left out.
     ///
-    /// Call it after `recover()`. A build failure is reported by the first task without an image.
+    /// Call this after `recover()`. If the build fails, the first task without an image reports it.
     package func describeHostRoot() -> String? {
         guard configuration.rootfs == nil, let root = try? prepareHostRoot(),
             let lines = Files.text(root + HostRootfs.omissionsPath)?.split(separator: "\n"),

@@ -21,13 +21,13 @@ struct EtcCopy {
     static let entriesMax = 50_000
     /// The largest file that is copied, in bytes.
     static let fileSizeBytesMax = 8 << 20
-    /// How much is copied in all, in bytes; a few megabytes are usual.
+    /// The limit on the total size of the copy, in bytes; a few megabytes are typical.
     static let sizeBytesMax = 256 << 20
     private static let linksMax = 16
     private static let notPublic = "not readable by all users"
     private static let secretName = "its name suggests credentials"
 
-    /// Prepares to copy the `/etc` below the prefix `host` into the root at `destination`.
+    /// Prepares to copy `host + "/etc"` into the root file system at `destination`.
     init(host: String, destination: String) {
         self.host = host
         self.destination = destination
@@ -55,7 +55,8 @@ struct EtcCopy {
         for path in linked { try follow(Files.components(path), links: 0) }
     }
 
-    /// Walks down to a path, copying the directories and links on the way.
+    /// Copies a path in `/etc` along with its parent directories, copying and following any
+    /// symlinks among them.
     private mutating func follow(_ path: [String], links: Int) throws(RunnerError) {
         guard path.count > 1, path[0] == "etc", links < EtcCopy.linksMax, !done.contains(path)
         else { return }
@@ -94,7 +95,8 @@ struct EtcCopy {
         return Files.components(ofLink: target, in: path.dropLast())
     }
 
-    /// Creates a directory if the host's is world-readable; returns whether tasks see it.
+    /// Copies a folder of the host's `/etc`, without its contents, if the folder is world-readable;
+    /// returns whether tasks can see it.
     private mutating func makeDirectory(_ path: [String]) throws(RunnerError) -> Bool {
         if let known = directories[path] { return known }
         let source = host + Files.path(path)

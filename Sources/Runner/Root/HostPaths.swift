@@ -25,7 +25,7 @@ struct HostPaths {
         return Descriptor(file ?? magpie_open_inside(top.number, path, flags, 0))
     }
 
-    /// The path without links, once autofs has mounted it; `nil` if nothing is there.
+    /// Resolves all symlinks in `path`, triggering automounts; `nil` if the path does not exist.
     func realPath(_ path: String) -> String? {
         let file = open(path, Descriptor.pathOnly | O_DIRECTORY) ?? open(path, Descriptor.pathOnly)
         return withExtendedLifetime(file) {
@@ -42,7 +42,10 @@ struct HostPaths {
         }
     }
 
-    /// Triggers automounts at or below `path`; returns an autofs map that may hide further mounts.
+    /// Triggers the automounts at or below `path`.
+    ///
+    /// Returns the mount point of an autofs map there, if any, since a map may have more entries
+    /// than it lists.
     func automount(below path: String) -> String? {
         let (top, mounts) = (Files.components(path), MountTable().mounts)
         let points = mounts.filter { $0.type == "autofs" && $0.point.starts(with: top) }.prefix(

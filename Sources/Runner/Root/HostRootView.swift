@@ -16,7 +16,9 @@ package final class HostRootView: Sendable {
         }
     }
 
-    /// Views the root file system that `skeleton` returns; `host` prefixes all host paths.
+    /// Creates a view of the default root file system, whose folder `skeleton` returns.
+    ///
+    /// `host` is prepended to every host path.
     package init(
         host: String = "", software: HostSoftware? = nil,
         skeleton: @escaping @Sendable () -> String?
@@ -26,7 +28,8 @@ package final class HostRootView: Sendable {
         self.software = software ?? HostSoftware(host: host)
     }
 
-    /// The `paths` that a task without an image would not find; all if it has no root file system.
+    /// Returns those of `paths` that a task without an image would not find; returns all of them if
+    /// the default root file system is unavailable.
     package func missing(_ paths: [String]) async -> [String] {
         await thread.run { [self] in
             guard var tree = skeleton().map({ RootTree($0) }) else { return paths }

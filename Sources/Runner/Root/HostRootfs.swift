@@ -31,16 +31,19 @@ final class HostRootfs: @unchecked Sendable {
     /// The container path of the file that lists what was omitted from `/etc`, and why.
     static let omissionsPath = "/etc/magpie-omitted"
 
-    /// Keeps the generated roots in `directory`; tests set `host` to prefix the host's paths.
+    /// Stores the generated root file systems in `directory`.
+    ///
+    /// `host` is a prefix for all host paths, used by tests.
     init(directory: String, host: String = "") throws(RunnerError) {
         self.directory = directory
         self.host = host
         try Files.makeDirectory(directory, mode: 0o755)
     }
 
-    /// The path of an up-to-date root file system, kept until the container is released.
+    /// Returns the path of an up-to-date root file system, which is kept until `container` releases
+    /// it.
     ///
-    /// - Throws: `RunnerError` when a new one cannot be written.
+    /// - Throws: `RunnerError` if the root file system must be rebuilt and cannot be written.
     func acquire(for container: ContainerID?) throws(RunnerError) -> String {
         building.lock()
         defer { building.unlock() }
@@ -56,13 +59,15 @@ final class HostRootfs: @unchecked Sendable {
         return "\(directory)/\(skeleton.name)"
     }
 
-    /// Retains all generated roots for an earlier daemon's container, which may use any of them.
+    /// Keeps all generated root file systems for an adopted container, since it may be using any of
+    /// them.
     func adopt(_ container: ContainerID) {
         let names = Files.names(in: directory)
         lock.withLock { users[container] = names }
     }
 
-    /// Releases a container's root directories; outdated ones are removed when the next is built.
+    /// Releases a container's hold on the generated root file systems; outdated ones are removed at
+    /// the next rebuild.
     func release(_ container: ContainerID) {
         lock.withLock { users[container] = nil }
     }
@@ -81,7 +86,8 @@ final class HostRootfs: @unchecked Sendable {
             try makeDirectories(in: path)
             var copy = EtcCopy(host: host, destination: path)
             try copy.add(listed: EtcAllowlist.paths(on: host), linked: linked)
-            // Tasks without a network keep this empty `resolv.conf`; some programs need one.
+            // Write an empty `resolv.conf`, since some programs need the file even without a
+            // network.
             let omissions = Array(copy.omissions.map { $0 + "\n" }.joined().utf8)
             for (file, content) in [("/etc/resolv.conf", []), (Self.omissionsPath, omissions)] {
                 try Files.write(content, to: path + file)

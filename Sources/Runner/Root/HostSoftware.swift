@@ -17,10 +17,12 @@ package struct HostSoftware: Sendable {
 
     /// The scripts that define the shell function `module`, for Environment Modules and Lmod.
     static let moduleScripts = ["modules.sh", "lmod.sh", "z00_lmod.sh"].map { "profile.d/\($0)" }
-    /// How much of a log's end is searched for a missing program, in bytes.
+    /// How many bytes at the end of a log are searched for an error about a missing program.
     private static let logEndSizeBytes = 2_048
 
-    /// Adds the `--software-dir` folders to the defaults; tests set `host` as a path prefix.
+    /// Uses the default software folders plus `named`, the `--software-dir` folders.
+    ///
+    /// `host` is a prefix for all host paths, used by tests.
     package init(_ named: [String] = [], host: String = "") {
         (self.named, self.host) = (named, host)
     }
@@ -64,7 +66,8 @@ package struct HostSoftware: Sendable {
             !binds.contains(where: { real.hasPrefix($0 + "/") }),
             Self.isPublic(Files.path(names.dropLast()), below: "")
         else { return nil }
-        // Suggest all of `/opt`, but no other top-level folder: it may hold more than software.
+        // Suggest mounting `/opt` whole. Elsewhere suggest only the program's own folder, since
+        // other top-level folders may hold more than software.
         let folder =
             names[0] == "opt"
             ? "/opt" : Files.path(names.dropLast(names[names.count - 2] == "bin" ? 2 : 1))
@@ -72,7 +75,8 @@ package struct HostSoftware: Sendable {
             "the node has \(program) in \(folder), which tasks do not see; \(Self.remedy(folder))"
     }
 
-    /// Advice for a program that a shell reported as not found at the end of a container's log.
+    /// Advice for the user if the end of a container's log has a shell's "not found" error for a
+    /// program.
     func advice(onLogOf paths: ContainerPaths) -> String? {
         guard !Files.exists(paths.lower), let log = Descriptor(path: "\(paths.log)/log") else {
             return nil
@@ -84,7 +88,8 @@ package struct HostSoftware: Sendable {
             .first
     }
 
-    /// Advice for the first program on the usual `PATH` that tasks cannot see.
+    /// Advice on making a host program visible to tasks, for the first hidden program on the usual
+    /// `PATH`.
     var firstAdvice: String? {
         (Files.names(in: "/usr/local/bin") + (named.isEmpty ? ["module"] : [])).lazy.compactMap {
             advice(on: $0)

@@ -1,9 +1,9 @@
 import Glibc
 import Model
 
-/// Puts the files that every task needs into its writable layer, before the layer is mounted.
+/// Writes the files that every task needs into its writable layer, before the layer is mounted.
 ///
-/// These files hide the image's files or links, and the task can change them, as under docker.
+/// They hide whatever the image has at the same paths. The task can modify them, as under docker.
 struct LayerFiles {
     private let plan: ContainerPlan
     private let lower: RootTree
@@ -26,8 +26,9 @@ struct LayerFiles {
                 chmod("\(settings)/\(name)", 0o644)
             }
         }
-        // A directory created in the writable layer overrides the image's mode and owner, so a
-        // crafted symlink or home path must not redirect its creation to another user's directory.
+        // If the task runs as its submitter, create `/tmp` only if it is not a symlink. A directory
+        // in the writable layer overrides the mode and owner in the image, so a crafted symlink (or
+        // home path) could otherwise open up another user's directory.
         let isTmpSafe = plan.spec.account == nil || lower.resolve("/tmp") == ["tmp"]
         if isTmpSafe, lower.entry("/tmp")?.mode != S_IFDIR | 0o1777,
             let tmp = try makeDirectory("/tmp")
@@ -41,9 +42,11 @@ struct LayerFiles {
             _ = symlink(target, "\(parent)/\(place.last ?? "")")
         }
         let ownHome = plan.home.variable == nil ? user.home : Files.path(plan.home.folder ?? [])
-        // Ignore failure, as docker does: an image may name a home that cannot be created.
+        // Create the user's home if it is missing. Ignore failure, as docker does, since an image
+        // may specify a home that cannot be created.
         let isMissing = plan.tree.entry(ownHome) == nil && lower.entry(ownHome) == nil
-        // The submitter's home may be an empty `/root`, which the task's user must own.
+        // The submitter's home path may already exist as an empty folder, such as `/root`. The
+        // task's user must own that folder too.
         let isEmpty =
             plan.home.variable != nil && lower.entry(ownHome)?.isDirectory == true
             && Files.names(in: plan.lower + ownHome).isEmpty
@@ -80,7 +83,8 @@ struct LayerFiles {
             let names = Files.components(path)
             guard names.count > local.count, names.starts(with: local) else { continue }
             let place = home + names.dropFirst(local.count)
-            // The task must own the parent folders, to create caches beside an uploaded path.
+            // Make the task's user own the parent folders, so that the task can create caches
+            // beside an uploaded path.
             for depth in (home.count + 1)..<place.count {
                 let inside = Files.path(place[..<depth])
                 guard tree.resolve(inside) == Array(place[..<depth]), isFree(place[..<depth], tree),
@@ -138,9 +142,11 @@ struct LayerFiles {
         }
     }
 
-    /// Creates a directory in the layer, following the image's symlinks; returns its host path.
+    /// Creates a directory in the writable layer, following the image's symlinks; returns its host
+    /// path.
     ///
-    /// An overlay shows the upper directory's owner and mode, so those of the image are copied.
+    /// The directory gets the owner and mode that it has in the image, since an overlay takes both
+    /// from its upper layer.
     ///
     /// - Returns: `nil` if a component of the path is not a directory in the image.
     private func makeDirectory(_ path: String) throws(RunnerError) -> String? {

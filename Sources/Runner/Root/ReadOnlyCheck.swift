@@ -31,7 +31,8 @@ struct ReadOnlyCheck {
         return writable.first { !isHidden($0) }.map { Files.path($0.point) }
     }
 
-    /// Whether another mount lies over this one, as a volume at `/dev/shm` does over the default.
+    /// Whether another mount hides the mount `line`, as a volume at `/dev/shm` hides the default
+    /// tmpfs.
     private func isHidden(_ line: Line) -> Bool {
         if lines.contains(where: { $0.parent == line.id && $0.point == line.point }) { return true }
         // A mount is also hidden if a sibling mount covers it or one of its ancestors.

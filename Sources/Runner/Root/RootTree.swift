@@ -79,7 +79,7 @@ struct RootTree {
         mounts.last { resolved.starts(with: $0.target) }
     }
 
-    /// The components of a path once all links are followed; its end need not exist.
+    /// The components of a path after resolving all symlinks; the last components need not exist.
     ///
     /// - Returns: `nil` when the links form a loop.
     func resolve(_ path: String) -> [String]? {
@@ -124,17 +124,19 @@ struct RootTree {
     /// Whether the tree's account may list and enter a directory.
     func canList(_ path: String) -> Bool { open(path + "/.", O_DIRECTORY) != nil }
 
-    /// The host's directory that holds a path once all links are followed.
+    /// The host folder (a mount's source, or the root file system) that contains a container path,
+    /// after resolving symlinks.
     func base(of path: String) -> String? { resolve(path).flatMap(place(of:))?.base }
 
-    /// The host's directory that holds a resolved path, and the path within it; `nil` in an empty
-    /// file system.
+    /// Splits a resolved container path into the host directory that backs it, and the path within
+    /// that directory; `nil` under a mount without a host source, such as a tmpfs.
     private func place(of resolved: [String]) -> (base: String, rest: [String])? {
         guard let mount = holder(of: resolved) else { return (path, resolved) }
         return mount.source.map { ($0, Array(resolved.dropFirst(mount.target.count))) }
     }
 
-    /// Opens a path; the kernel confines it to the mount's source, even if links have changed.
+    /// Opens a container path; the kernel keeps the lookup inside the mounted host folder, even if
+    /// symlinks have changed meanwhile.
     private func open(_ wanted: String, _ flags: Int32) -> (file: Descriptor, isMounted: Bool)? {
         var (base, rest) = (path, wanted)
         if !mounts.isEmpty {

@@ -18,15 +18,17 @@ struct SoftwareMounts {
     }
 
     private(set) var folders: [Stack] = []
-    /// The read-only host folders that get an overlay for symlinks or mount points, outer first.
+    /// The read-only host folders that need an overlay so that symlinks or mount points can be
+    /// added to them; parent folders come first.
     private(set) var extended: [[String]] = []
     private var inRoot: [Addition] = []
     private var inWork: [Addition] = []
     private var inHost: [(directory: [String], addition: Addition)] = []
-    /// Keeps alive the overlays through which the container's `RootTree` reads the folders.
+    /// The overlays through which `RootTree` reads the installed folders, retained so that they
+    /// stay mounted.
     private var views: [Overlay] = []
     private let hostBinds: [String]
-    /// Whether each folder gets a private upper layer, so that lock files work.
+    /// Whether each installed folder gets a private writable overlay, so that lock files work.
     let isWritable: Bool
 
     /// Starts empty; `hostBinds` are the host directories mounted at their own paths.
@@ -37,7 +39,8 @@ struct SoftwareMounts {
     /// The links in `/work`, which do not count as outputs.
     var linksInWork: [[String]] { inWork.map(\.path) }
 
-    /// Adds the software's symlinks; call before adding volumes, whose targets may follow them.
+    /// Adds the symlinks of `software` to `tree`; call this before adding volumes, whose mount
+    /// points may resolve through those symlinks.
     mutating func addLinks(of software: TaskSoftware, to tree: inout RootTree, work: [String])
         throws(RunnerError)
     {
@@ -118,9 +121,10 @@ struct SoftwareMounts {
         resolved.first.map { !["proc", "sys", "dev"].contains($0) } ?? false
     }
 
-    /// Adds an entry to a read-only mount by putting a layer over the nearest existing directory.
+    /// Adds a symlink or mount point inside a read-only mount, by overlaying its nearest existing
+    /// parent directory.
     ///
-    /// The layer's permissions replace the directory's, so the directory must be world-readable.
+    /// The overlay replaces that directory's permissions, so the directory must be world-readable.
     private mutating func extend(_ mount: RootTree.Mount, with addition: Addition)
         throws(RunnerError)
     {
@@ -148,7 +152,9 @@ struct SoftwareMounts {
         }
     }
 
-    /// Creates the links and mount points; `makeDirectory` returns a parent's host path.
+    /// Creates the software's symlinks and mount points.
+    ///
+    /// `makeDirectory` creates a folder in the container, and returns its path on the host.
     func write(
         _ paths: ContainerPaths, workTarget: [String],
         makeDirectory: (String) throws(RunnerError) -> String?
@@ -188,7 +194,8 @@ struct SoftwareMounts {
             for name in ["upper", "work"] { try Files.makeDirectory("\(layer)/\(name)") }
             try Files.write(text: Files.path(folder.target), to: "\(layer)/place")
             if folder.isDataSet { try DataChanges.record(folder.layers, in: layer) }
-            // The overlay's root gets its owner, mode and time from `upper`, so copy them there.
+            // Copy the folder's owner, mode and times to `upper`, from which the overlay's root
+            // takes them.
             guard let top = Files.status(folder.layers[0]) else { continue }
             _ = chown("\(layer)/upper", top.st_uid, top.st_gid)
             chmod("\(layer)/upper", top.st_mode & 0o7777)
@@ -198,7 +205,8 @@ struct SoftwareMounts {
 }
 
 extension ContainerPlan {
-    /// The overlays on host directories, then those of installed folders, with their mount points.
+    /// Lists the software overlays with their mount points: first the overlays on host directories,
+    /// then those for installed folders.
     func stacks(_ paths: ContainerPaths) -> [(stack: SoftwareMounts.Stack, pin: String)] {
         (software.extensions(paths) + software.folders).enumerated().map {
             ($1, "\(paths.bundle)/stack-\($0)")
@@ -207,7 +215,8 @@ extension ContainerPlan {
 
     /// The launcher's options that mount `/work` and the installed folders.
     ///
-    /// Pass them after the root overlay's, which give the writable layer the `--userns` ID mapping.
+    /// They must follow the options for the root overlay, which apply the `--userns` ID mapping to
+    /// the writable layer.
     func fileArguments(_ paths: ContainerPaths) -> [String] {
         guard work != nil else { return [] }
         func joined(_ layers: [String]) -> String {

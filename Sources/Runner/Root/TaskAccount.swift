@@ -10,13 +10,12 @@ struct TaskAccount {
     /// The new content of `/etc/group`; `nil` when the existing file will do.
     let group: [UInt8]?
 
-    /// Looks up `USER[:GROUP]` in a root file system; `nil` means root.
+    /// Looks up `wanted`, of the form `USER[:GROUP]`, in a container's file system; `nil` selects
+    /// the root user.
     ///
-    /// `tree.account`, if set, overrides `wanted`.
+    /// If set, `tree.account` overrides `wanted`, and `own` overrides the user's home directory.
     ///
-    /// `own` replaces the user's home directory.
-    ///
-    /// - Throws: `RunnerError` for a name that the tree does not know.
+    /// - Throws: `RunnerError` for a name that the container does not know.
     init(_ wanted: String?, in tree: RootTree, home own: String? = nil) throws(RunnerError) {
         var user = ProcessUser.root
         if let account = tree.account {
@@ -64,7 +63,8 @@ struct TaskAccount {
         }
     }
 
-    /// A passwd or group file with missing `ids` appended; `nil` if complete or too large.
+    /// The content of a passwd or group file, with a line appended for each of `ids` that it lacks;
+    /// `nil` if it lacks none, or is too large.
     private static func adding(
         _ ids: [UInt32], to file: String, in tree: RootTree, line: (UInt32) -> String
     ) -> [UInt8]? {

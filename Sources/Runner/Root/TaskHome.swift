@@ -15,14 +15,16 @@ struct TaskHome {
     private(set) var variable: String?
     /// The symlink from the submitter's `HOME` path to `folder`, if the two differ.
     private(set) var link: (place: [String], target: String)?
-    /// Whether `folder` is a mount of `TaskFiles.homeFolder`, so that its files can be outputs.
+    /// Whether the home `folder` is backed by `TaskFiles.homeFolder` in `/work`, so that files in
+    /// the home can be outputs.
     private(set) var isInWork = false
     /// The cache that persists between tasks: its folder on the node, and its mount point.
     private(set) var cache: (source: String, target: [String])?
     /// Notes for the user on why the container's paths differ from the submitter's.
     private(set) var notes: [String] = []
 
-    /// Decides where the submitter's home goes; `tree` must have only host directories mounted.
+    /// Chooses the container path of the submitter's home; call this while host directories are
+    /// still the only mounts in `tree`.
     init(for spec: TaskSpec, in tree: inout RootTree) {
         guard spec.livesAtHome, let path = spec.localHome, let place = tree.resolve(path),
             Self.isFree(place, for: spec, in: tree)
@@ -41,7 +43,8 @@ struct TaskHome {
         }
     }
 
-    /// Adds the home's mount and the project's link, right after `/work` is mounted.
+    /// Adds the home mount and the symlink at the project's path to `tree`; call this right after
+    /// adding `/work`.
     mutating func mount(for spec: TaskSpec, work: RootTree.Mount, in tree: inout RootTree)
         throws(RunnerError)
     {
@@ -65,9 +68,10 @@ struct TaskHome {
         variable != nil && spec.cacheGeneration != nil && !spec.localPaths.isEmpty
     }
 
-    /// The path in `MAGPIE_NODE_CACHE`, where a task with no `~/.cache` mount gets its node cache.
+    /// The value of `MAGPIE_NODE_CACHE`: the container path of the persistent cache for a task that
+    /// does not mount it at `~/.cache`.
     ///
-    /// Python workers share values there.
+    /// Python workers share values in that folder.
     static func otherCachePath(of spec: TaskSpec) -> String? {
         let prefix = "MAGPIE_NODE_CACHE="
         return spec.environment.last { $0.hasPrefix("\(prefix)/") }
@@ -139,7 +143,8 @@ struct TaskHome {
     )
         throws(RunnerError)
     {
-        // The home folder may also come from a dependency's outputs. It must not be a symlink.
+        // Even without uploaded home files, `/work` may have a home folder from a parent task's
+        // outputs. That folder must not be a symlink.
         let source = work.source.map { "\($0)/\(TaskFiles.homeFolder)" }
         let status = source.flatMap(Files.status)
         guard !spec.homePaths.isEmpty || status?.isDirectory == true else { return }

@@ -4,7 +4,8 @@ import OperatingSystem
 
 /// The cgroup of a user's systemd instance, in which a rootless node creates its cgroups.
 ///
-/// The node's cgroups lie beside the daemon's unit: systemd cannot restart one with child cgroups.
+/// The node's cgroups are siblings of the daemon's unit, because systemd cannot restart a unit that
+/// has child cgroups.
 enum DelegatedGroup {
     private static let controllers: Set<Substring> = ["cpu", "memory", "pids"]
     /// How long systemd may take to move a process.
@@ -31,7 +32,8 @@ enum DelegatedGroup {
             + "| sudo tee \(folder)/delegate.conf && sudo systemctl daemon-reload && sudo systemctl restart user@\(user)"
     }
 
-    /// Moves this process from a login's cgroup to the user's systemd, if lingering is enabled.
+    /// Moves this process from its login session's cgroup to a scope of `systemd --user`, if
+    /// lingering is enabled.
     ///
     /// A daemon in any other cgroup, such as a Slurm job's, stays there.
     static func enter() {

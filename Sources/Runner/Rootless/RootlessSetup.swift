@@ -2,7 +2,7 @@ import Model
 import Foundation
 import Glibc
 
-/// Prepares the user namespace of a rootless daemon, and explains why that fails.
+/// Prepares the user namespace of a rootless daemon, and explains any failure to do so.
 enum RootlessSetup {
     /// The IDs and mapping tools that the machine gives to an unprivileged user.
     struct Given: Equatable, Sendable {
@@ -21,7 +21,7 @@ enum RootlessSetup {
             let owners = Set([name, "\(user)"].compactMap { $0 })
             let users = UserMap(root: user, list: subordinateUsers, owners: owners)
             let groups = UserMap(root: group, list: subordinateGroups, owners: owners)
-            // The mappers need a user name, and both subordinate UIDs and GIDs are required.
+            // `newuidmap` and `newgidmap` need a user name, and both subordinate UIDs and GIDs.
             if mappers != nil, name != nil, users.count > 1, groups.count > 1 {
                 return (users, groups, true)
             }
@@ -73,7 +73,8 @@ enum RootlessSetup {
             + ["--own-users", users.words, groups.words]
     }
 
-    /// Explains a failed user namespace from the launcher's output and sysctls, with a fix.
+    /// Explains why a user namespace could not be created, and how to fix that, based on the
+    /// launcher's output and on sysctls.
     static func explain(
         _ output: String, launcher: String = "magpie-launch", _ read: (String) -> String?
     ) -> String {
@@ -107,7 +108,8 @@ enum RootlessSetup {
         return "\(said)\(cause) run the daemon as root, or with --no-tasks"
     }
 
-    /// The command that installs an AppArmor profile allowing the launcher user namespaces.
+    /// The command that installs an AppArmor profile, so that the launcher may create user
+    /// namespaces.
     ///
     /// The profile survives upgrades. Source: Ubuntu 24.04's release notes, "Unprivileged user
     /// namespace restrictions".

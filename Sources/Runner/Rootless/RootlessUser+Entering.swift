@@ -57,10 +57,11 @@ extension RootlessUser {
     /// The file that records the inode of the containers' user namespace.
     static func mark(in run: String) -> String { "\(run)/users" }
 
-    /// Launcher options to join the namespace of containers that an earlier daemon left running.
+    /// Returns the launcher options for joining the user namespace of containers that an earlier
+    /// daemon left running.
     ///
-    /// Half-removed containers and zombies are ignored: their namespace, which a zombie keeps until
-    /// it is reaped, could keep an outdated ID mapping in use.
+    /// Half-removed containers and zombie processes are ignored, since joining their namespace
+    /// could keep an outdated ID mapping in use. A zombie holds its namespace until it is reaped.
     static func joining(_ run: String) -> [String] {
         guard let inode: UInt64 = Files.number(mark(in: run)) else { return [] }
         for name in Files.names(in: "\(run)/bundles")

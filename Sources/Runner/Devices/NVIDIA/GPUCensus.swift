@@ -28,7 +28,7 @@ package struct GPUCensus: Sendable {
     /// Whether the driver has been asked, and has neither answered nor failed yet.
     package var isWaiting = false
 
-    /// A card is busy if outside programs use more than its memory divided by this.
+    /// A GPU counts as busy if programs outside Magpie use over `1 / busyDivisor` of its memory.
     private static let busyDivisor: UInt64 = 10
     /// The most programs outside Magpie that a `GPUReading` lists.
     private static let outsidersMax = 3
@@ -148,7 +148,8 @@ package struct GPUCensus: Sendable {
                 // The query failed; assume the last reported processes use the GPU until they exit.
                 processes.removeAll { !Files.exists("/proc/\($0.id)") }
             }
-            // A PID missing from our `/proc` may be the GPU holder's, so it is not an outsider.
+            // Find the processes outside the task that holds the GPU. A PID that is missing from
+            // our `/proc` may belong to that task, so it does not count.
             let outsiders = processes.filter { process in
                 tasks[entry.device].map {
                     !$0.contains(process.id) && Files.exists("/proc/\(process.id)")

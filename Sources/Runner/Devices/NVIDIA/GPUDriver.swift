@@ -57,7 +57,8 @@ package final class GPUDriver: Sendable {
     /// Whether the device node of unified memory exists, which every CUDA program opens.
     static var hasUVMNode: Bool { Files.exists("/dev/nvidia-uvm") }
 
-    /// Creates the device nodes that CUDA would create on first use, which fails inside a task.
+    /// Creates the device nodes that CUDA normally creates on first use, since CUDA cannot create
+    /// them from inside a task.
     ///
     /// This runs a setuid helper, so call it before entering a user namespace.
     package static func makeNodes() {

@@ -10,7 +10,8 @@ package struct BlobDisk: Sendable {
     package let totalBytes: UInt64
     /// The free space below which the task that has written the most is stopped.
     package let floorBytes: UInt64
-    /// The lowest free-space threshold for stopping tasks, for a disk that was already nearly full.
+    /// The lower bound on the free space at which tasks are stopped; it applies on a disk that was
+    /// already nearly full.
     package let leastBytes: UInt64
     /// A task that uses less disk space than this is never stopped to free space.
     package let significantBytes: UInt64
@@ -23,7 +24,8 @@ package struct BlobDisk: Sendable {
 /// Decides whether a transfer may use more disk space, and when to remove leftover blobs.
 package final class BlobSpace: @unchecked Sendable {
     let budgetBytes: UInt64
-    /// Whether the operator set the budget; only then does it cover unfetched results.
+    /// Whether the operator set the budget; a default budget does not limit results that have not
+    /// been downloaded yet.
     let isBudgetStrict: Bool
 
     private let directory: String
@@ -37,7 +39,8 @@ package final class BlobSpace: @unchecked Sendable {
     private var uploads: (first: Int64, last: Int64) = (0, 0)
     /// The bytes that do not count against the budget; guarded by `lock`.
     private var exemptBytes: UInt64 = 0
-    /// The cache that is evicted before a blob is refused; guarded by `lock`.
+    /// The cache of unpacked trees, which is shrunk to make room before a blob is refused; guarded
+    /// by `lock`.
     private weak var unpacked: (any DiskCache)?
 
     /// Tracks the disk of `directory`, which must exist; a `nil` budget is a quarter of the disk.
@@ -85,9 +88,10 @@ package final class BlobSpace: @unchecked Sendable {
         if isShort() { relieve() }
     }
 
-    /// Makes room for a transferred blob; blocks.
+    /// Frees disk space for an incoming blob; this call blocks.
     ///
-    /// - Throws: `.noSpace`. That ends the transfer, so all uncommitted blobs are removed.
+    /// - Throws: `.noSpace`, after removing all uncommitted blobs, since the transfer cannot
+    ///   finish.
     func admit(_ diskBytes: UInt64) throws(BlobError) {
         guard shortage(for: diskBytes) != nil else { return }
         relieve()
@@ -115,7 +119,9 @@ package final class BlobSpace: @unchecked Sendable {
         return presentShortage(for: diskBytes)
     }
 
-    /// Waits a limited time for the core to evict trees until `diskBytes` fit, if evicting helps.
+    /// Waits, with a timeout, until the core has evicted enough trees for `diskBytes` to fit.
+    ///
+    /// Returns at once if the store is too small for evicting to help.
     func awaitRoom(for diskBytes: UInt64) {
         let end = ContinuousClock.now + limits.roomWait
         while let disk, blobs.usage.durableBytes >= disk.significantBytes,
@@ -165,7 +171,8 @@ package final class BlobSpace: @unchecked Sendable {
         return overflows ? .max : bytes
     }
 
-    /// Advice for a full store; it suggests a larger budget only if that is below the default.
+    /// Advice for a full store: raise the budget if it is below the default, or else use a larger
+    /// disk.
     private var remedy: String {
         let disk = DiskSpace(of: directory)?.totalSizeBytes ?? .max
         return budgetBytes < BlobSpace.usualBudgetBytes(in: directory)
@@ -185,7 +192,8 @@ package final class BlobSpace: @unchecked Sendable {
     /// The default budget: a quarter of the file system's size.
     package static func usualBudgetBytes(in directory: String) -> UInt64 {
         var status = statvfs()
-        // Some file systems state no size; only the disk's reserve applies there.
+        // If the file system reports no size, leave the budget unlimited; the reserve still
+        // applies.
         guard statvfs(directory, &status) == 0, status.f_blocks > 0 else { return .max / 4 }
         return UInt64(status.f_blocks) / 4 * UInt64(status.f_frsize)
     }
@@ -195,7 +203,7 @@ package final class BlobSpace: @unchecked Sendable {
     }
 }
 
-/// A cache of files on the store's disk that can be recreated.
+/// A cache of reproducible files that shares the blob store's disk.
 package protocol DiskCache: AnyObject, Sendable {
     /// Evicts unused files while `isNeeded` returns true; blocks.
     func evict(while isNeeded: () -> Bool)
