@@ -126,13 +126,14 @@ extension Membership {
     /// How many times this node's key was rotated.
     package var keySerial: UInt32 { identity.ring?.serial(of: id) ?? 0 }
 
-    /// Whether another process with this node's key has rotated it, invalidating this one's key.
+    /// Whether this process's key is invalid, because a duplicate process of this node has rotated
+    /// the key.
     package var isSuperseded: Bool { identity.isSuperseded }
 
     /// Whether this is the node's current key.
     package func hasKey(under other: PublicKey) -> Bool { identity.key.publicKey == other }
 
-    /// The rows that map the current key to the node's ID after a restart.
+    /// The database rows from which a restarted node derives its ID from its current key.
     package var keyRows: [DurableWrite] {
         [MembershipRows.owner(id)]
             + (identity.ring?.certificates(about: id) ?? []).map(MembershipRows.ringChange)

@@ -181,8 +181,8 @@ package struct Membership: Sendable {
     /// Tells the failure detector how overdue the next deadline is, so that it can detect a stall.
     ///
     /// This runs before every event, so a stall is noticed even when queued packets arrive first.
-    /// The delay counts from the previous event at the earliest, since confirmations can move a
-    /// suspicion's deadline into the past.
+    /// The delay is measured from the deadline or the previous event, whichever is later, since new
+    /// accusations can move a suspicion's deadline into the past.
     private mutating func noteStall(until now: Instant) {
         guard detector.isStall(now - context.now, context: context), isMember, !isProving,
             let due = nextDeadline

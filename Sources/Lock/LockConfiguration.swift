@@ -7,7 +7,8 @@ package struct LockConfiguration: Hashable, Sendable {
     package var raft: RaftConfiguration
     /// How long a lease is with three voters or more.
     package var leaseLength: Duration
-    /// The longer lease used with under three voters, where losing one voter stops the lock.
+    /// The longer lease length for clusters with fewer than three voters, in which losing one voter
+    /// stops the lock.
     package var leaseLengthWithFewVoters: Duration
     /// How long a voter may be dead before it is replaced.
     package var replaceAfter: Duration
@@ -32,8 +33,9 @@ package struct LockConfiguration: Hashable, Sendable {
     package static let operationsMax = 64
     /// The most operations queued at one node, not counting those that end a claim.
     package static let queueMax = 65_536
-    /// The most claims that one node can have (each is a lock table entry), and so the most queued
-    /// operations that end a claim.
+    /// The most claims that one node can hold, which is the capacity of the lock table.
+    ///
+    /// It also bounds the number of queued operations that end a claim.
     static let claimsMax = LockTable.countMax
     /// The minimum number of applied entries between log compactions.
     package static let compactEvery: UInt64 = 4_096

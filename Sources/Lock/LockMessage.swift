@@ -32,7 +32,8 @@ indirect enum LockMessage: Hashable, Sendable {
     case askWatermark
     /// A voter's last log position, committed or not. Earlier versions ignore it.
     case logEnd(RaftLogEnd)
-    /// The recovery poll: asks for consent to force a new quorum, with a nonce and the log end.
+    /// Asks for the receiver's consent to force a new quorum; carries a nonce and the sender's last
+    /// log position.
     case wouldRecover(UInt64, logEnd: RaftLogEnd)
     /// Answers a recovery poll with an objection, or `nil` for consent.
     case mayRecover(UInt64, LockRecoveryObjection?)
@@ -40,9 +41,11 @@ indirect enum LockMessage: Hashable, Sendable {
     ///
     /// Older releases ignore this message, as well as `leaseLimited` and `countdowns`.
     case limitLease(SessionID, length: Duration, nonce: UInt64)
-    /// To the leader: the sender's disk and guard have the shorter deadline.
+    /// To the leader: the sender has shortened its lease as requested, both on disk and in its
+    /// guard.
     case leaseLimited(SessionID, nonce: UInt64)
-    /// From the leader: the time left in a recovery and in unreachable holders' leases.
+    /// From the leader: the time until the recovery from a forced quorum ends, and until each
+    /// unreachable holder's lease expires.
     case countdowns(LockCountdowns.Announcement)
     /// From the leader: these nodes are absent.
     ///
@@ -213,10 +216,10 @@ extension LockMessage: WireCodable {
         }
     }
 
-    /// The padding of `askWatermark`, the first message that a restarted daemon sends.
+    /// The size of the padding in `askWatermark`, the first message that a restarted daemon sends.
     ///
-    /// A peer accepts a new process only after challenging it, and sends the challenge only in
-    /// reply to a packet that is at least as large.
+    /// A peer must challenge a new process before accepting it, and sends a challenge only in reply
+    /// to a packet at least as large as the challenge.
     private static let questionPaddingBytes = 16
 
     private static func renewal(

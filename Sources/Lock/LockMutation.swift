@@ -38,11 +38,13 @@ package enum LockMutation: String, MutationSwitch {
     case renewsUnconfirmed
     /// A new leader expires sessions without waiting for one lease.
     case expiresAtOnce
-    /// A new leader expires sessions after the current lease length, though longer leases exist.
+    /// A new leader expires sessions after the current lease length, although earlier leaders
+    /// granted longer leases that are still valid.
     case forgetsLongLeases
     /// Goes on renewing a session whose expiry it has proposed.
     case renewsExpiring
-    /// Immediately frees claims omitted by a new session, though a duplicate node may use them.
+    /// When a node opens a new session, frees the claims that it does not keep at once, although a
+    /// duplicate of the node may still use them.
     case freesAtOpening
     /// Assumes that a new session is on the machine where the node's claims were made.
     case freesForCopies
@@ -86,13 +88,15 @@ package enum LockMutation: String, MutationSwitch {
     case confirmsBeforeDisk
     /// Lets the late answer to an earlier renewal make a shortened lease long again.
     case extendsShortened
-    /// Accepts a stale acknowledgement of a shorter lease, sent before the length last changed.
+    /// Accepts a node's acknowledgement of a shorter lease even if it predates the latest change of
+    /// the lease length.
     case takesOldConfirmations
     /// Lets a duplicate node shorten the lease that protects the original machine's claims.
     case shortensForCopies
     /// Commits `settleLeaseLength` before every holder has acknowledged the shorter lease.
     case settlesUnconfirmed
-    /// Commits `settleLeaseLength` while leases of the lost generation may still be valid.
+    /// After a forced quorum, records that all longer leases have ended (`settleLeaseLength`),
+    /// although the previous generation's leases may still be valid.
     case settlesWhileRecovering
 
     // MARK: Generations
@@ -101,10 +105,11 @@ package enum LockMutation: String, MutationSwitch {
     case heedsOldGenerations
     /// Grants tasks in a new generation before the old leases end.
     case grantsWhileRecovering
-    /// Drops a waiting claim while leases of the lost generation may be valid.
+    /// Drops a waiting claim after a forced quorum, while leases from the previous generation may
+    /// still be valid.
     case dropsWhileRecovering
     /// Resumes a claim paused before a forced quorum, while old leases may still be valid.
     case resumesWhileRecovering
-    /// Enters a new generation while a majority of the old one is alive.
+    /// Enters a new generation while a majority of the old generation's voters is alive.
     case recoversWhileInTouch
 }

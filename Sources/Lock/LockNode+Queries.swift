@@ -5,7 +5,8 @@ import Raft
 extension LockNode {
     // MARK: Session
 
-    /// The node's session and the end of its lease; `nil` when nothing lease-bound may run.
+    /// This node's session and the end of its lease; `nil` while tasks that need a lease may not
+    /// run.
     package var session: LockSession? { client.session }
 
     /// Whether the node has a usable session, without which every `acquire` is denied.
@@ -57,12 +58,14 @@ extension LockNode {
         if let end = leadership?.leases.recoveryEnd(of: log.table) ?? countdowns.recoveryEnd {
             return max(end - now, .zero)
         }
-        // The only voter is not leader yet, so its wait for the old leases has not begun.
+        // If this node has forced a quorum but is not leader yet, the whole wait for old leases to
+        // expire is still ahead.
         guard log.table.isRecovering, voters == [id] else { return nil }
         return LockConfiguration.leaderLease(log.table.longestLease)
     }
 
-    /// How long the lease of an unreachable holder of tasks still lasts; `nil` if unknown or over.
+    /// The time left on the lease of an unreachable node that holds claims; `nil` if the lease is
+    /// unknown or has expired.
     package func leaseLeft(of node: NodeID, at now: Instant) -> Duration? {
         countdowns.leaseEnds[node].flatMap { $0 > now ? $0 - now : nil }
     }
@@ -119,27 +122,31 @@ extension LockNode {
         LockWriteQueue.pendingMax + LockConfiguration.operationsMax
     }
 
-    /// The first rows of a new cluster's log; write them together with the cluster's identity.
+    /// The first database rows of a new cluster's Raft log; write them together with the cluster's
+    /// identity.
     ///
-    /// The log also writes them when it starts. But after a crash before that, the bootstrap node
-    /// would have a cluster and no log, and wait forever for a leader.
+    /// Raft also writes them when it starts, but a crash before that would leave the bootstrap node
+    /// with a cluster and no log, waiting forever for a leader.
     package var bootstrapRows: [DurableWrite] { log.bootstrapRows }
 
-    /// Returns, once, the row that ties the disk to this machine before it has a session.
+    /// Returns, on the first call only, the write that records which machine this disk belongs to,
+    /// for a node that has no session yet.
     ///
-    /// Write it together with the cluster's identity. Without it, a copy of the disk would pass for the
-    /// node itself and be given a vote.
+    /// Persist it together with the cluster's identity. Without it, a copy of the disk would pass
+    /// for the node itself and be given a vote.
     package mutating func takeMachineMark() -> [DurableWrite] { client.takeMachineMark() }
 
-    /// Whether this disk comes from another machine, judged by its last session or its join.
+    /// Whether this disk comes from another machine: its node joined, or had its last session, on a
+    /// machine other than `machine`.
     package static func isElsewhere(_ image: DurableImage, _ machine: MachineID) -> Bool {
         CopiedDisk.isElsewhere(image, machine)
     }
 
-    /// Whether a node that starts from this disk must not vote, because it may be a copy of a
-    /// current or future voter.
+    /// Whether a node that starts from this disk must not vote, because the disk may have been
+    /// copied from a node that is or will become a voter.
     ///
-    /// A copy of the only voter may vote, but first waits for one lease.
+    /// If the original was the cluster's only voter, the copy may vote after waiting one lease
+    /// length.
     package static func isCopyWithoutVote(
         _ image: DurableImage, of node: NodeID, on machine: MachineID,
         mutation: LockMutation? = nil

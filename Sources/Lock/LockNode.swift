@@ -221,9 +221,9 @@ package struct LockNode: Sendable {
 
     var id: NodeID { identity.node }
 
-    /// Whether the node takes no part in the log.
+    /// Whether this node has stopped taking part in Raft.
     ///
-    /// That is so if it cannot read the log, another machine has its identity, a forced generation is
+    /// It stops if it cannot read the log, another machine has its identity, a forced generation is
     /// not durable yet, or its disk has been failing for too long.
     var isSuspended: Bool {
         log.isUnreadable || client.isHalted || recovery.isWriting || writes.isFull

@@ -10,8 +10,8 @@ package enum LockEvent: Sendable {
     case persistFailed(LockTicket)
     /// The member list; sent on every change.
     case members([LockMember])
-    /// Open a session that keeps these claims and releases the node's others; if no leader is
-    /// known, ask `guide` first.
+    /// Open a session that keeps the listed claims and releases this node's other claims. If no
+    /// leader is known, ask the node `guide` first.
     case openSession(keeping: [(TaskID, FencingToken)], guide: NodeID? = nil)
     /// Ask for tasks, `LockConfiguration.operationsMax` at most; each is answered by `granted` or
     /// `denied`.
@@ -47,7 +47,7 @@ package enum LockEvent: Sendable {
     case yieldLeadership
     /// The node is being drained: if it leads, let one of these voters lead.
     case passLeadership(to: [NodeID])
-    /// The guard has adopted the deadline of `leaseShortened`, or a newer one.
+    /// Answers a `leaseShortened` effect: the guard now enforces that deadline, or a newer one.
     indirect case guardConfirmed(LeaseLimit)
     /// Another machine has this node's identity: stop voting, let the lease lapse, and open no new
     /// session.
@@ -70,7 +70,8 @@ package enum LockEffect: Sendable {
     case sessionOpened(SessionID, kept: [(TaskID, FencingToken)], leaseUntil: Instant)
     /// This many of the node's claims were made by a duplicate (another machine or data directory).
     ///
-    /// They stay held until the duplicate returns, or until `forget` while this node is down.
+    /// They stay held until the duplicate returns, or until an operator runs `forget` on this node
+    /// while it is down.
     case claimsElsewhere(Int)
     /// The lease is now valid until this time.
     case leaseExtended(SessionID, until: Instant)
@@ -88,7 +89,8 @@ package enum LockEffect: Sendable {
     case absenceBegan
     /// On the leader: the requested drop of this claim is committed.
     case dropped(ContainerID)
-    /// The lock has declared the node gone, or refused because its session is live.
+    /// Answers a request to forget a node: the lock has declared it gone or, if `isRefused`, has
+    /// refused because the node's session is live.
     case forgotten(NodeID, isRefused: Bool)
     /// This key-ring change is committed in this node's log; may repeat after a snapshot.
     indirect case ringChanged(KeyRingChange)
@@ -96,8 +98,8 @@ package enum LockEffect: Sendable {
     indirect case ringChangeAnswered(KeyRingChange.Kind, RingChangeAnswer)
     /// Send the key-ring changes to a member that lacks some.
     case sendRingChanges(to: NodeID)
-    /// The backlog of collected tasks overflowed: report again which of `LockNode.endedBirths` are
-    /// collected.
+    /// The lock's buffer of collected tasks overflowed, so the node must report again which tasks
+    /// in `LockNode.endedBirths` have been collected.
     case askForCollected
     /// This version can't decode the log or a snapshot; the node is now only a client of the lock.
     case logUnreadable
@@ -185,7 +187,8 @@ package struct AcquireRequest: Hashable, Sendable {
         self.onPartition = onPartition == .pause ? .wait : onPartition
     }
 
-    /// Whether the task may not run again if the attempt with these counts is lost.
+    /// Whether losing the current attempt would end the task for good, given the attempts and
+    /// failures in `count`.
     func isLast(_ count: AttemptCount) -> Bool {
         attemptsMax.map { count.used >= $0 } == true
             || !restart.allows(.loss, failures: count.failures)
@@ -210,7 +213,7 @@ package enum LockDenial: Hashable, Sendable {
 package struct LockSession: Hashable, Sendable {
     /// The session.
     package var id: SessionID
-    /// When the lease ends on this node's clock, allowing time to kill containers.
+    /// When the lease ends on this node's clock, less a margin for killing containers.
     package var leaseUntil: Instant
 }
 

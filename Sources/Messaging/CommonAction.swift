@@ -4,8 +4,8 @@ package import Model
 /// What a component of any target may ask `Node` to do.
 ///
 /// A component changes its own state and returns actions. `Node` performs them in order, possibly
-/// calling back into that component. An action has not run when it is returned, so any step that
-/// needs its result must be a later action.
+/// calling back into that component. Actions run only after the component returns, so a step that
+/// needs an action's result must itself be a later action.
 package enum CommonAction: Sendable {
     /// Answer a client.
     case reply(RequestID, NodeReply)

@@ -6,15 +6,16 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresMeasuredUse
     /// Claims as many tasks as their reservations allow, before measuring their real use.
     case skipsSlowStart
-    /// Counts it as a task's own failure when the task is killed to free memory for another.
+    /// Counts a task as failed when it was only killed to free memory for another task.
     case failsDisplacedTasks
     /// Treats all devices as free after a daemon restart.
     case forgetsInheritedDevices
     /// Treats all `--resource` counts as free after a daemon restart.
     case forgetsInheritedCounts
-    /// Drops a task's outputs when closing it with the outcome reported by a now-lost holder.
+    /// Omits a task's outputs when closing the task on behalf of a holder that reported the outcome
+    /// and was then lost.
     case closesWithoutOutputs
-    /// Deletes file trees after their grace period, although a task refers to them.
+    /// Deletes a file tree once its grace period ends, although a task still refers to it.
     case dropsNamedTrees
     /// Acknowledges a submission before its inputs have been copied to other nodes.
     case acknowledgesBeforeCopy
@@ -38,7 +39,8 @@ package enum NodeMutation: String, MutationSwitch {
     case hidesCheckpointCaveat
     /// Discards a checkpoint that may be half-written, instead of keeping it for manual restore.
     case discardsDoubtfulFolders
-    /// Merges the folders of ranks without asking whether they have changed since they were read.
+    /// Merges the ranks' checkpoint folders without confirming that no folder has changed since it
+    /// was read.
     case skipsRoundConfirmation
     /// Makes a final checkpoint without the lost ranks' files.
     case mergesWithoutLostRanks
@@ -54,7 +56,8 @@ package enum NodeMutation: String, MutationSwitch {
     case preemptsWithoutShares
     /// Preempts a task for fair sharing while the same submitter's last preemption is unfinished.
     case preemptsOnStaleShares
-    /// Starts a new chunk whenever any chunk is closed, even if stopped or out of order.
+    /// Lets every closed chunk free a slot for a new chunk, even if it was stopped or closed out of
+    /// order.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.
     case endsArrayOnFlag
@@ -86,7 +89,8 @@ package enum NodeMutation: String, MutationSwitch {
     case firesPausedRuns
     /// Trusts this node's wall clock, whatever its peers' clocks show.
     case trustsOwnClock
-    /// Adds or resumes a schedule by clock readings older than the request, which may be stale.
+    /// When adding or resuming a schedule, trusts readings of the nodes' clocks that predate the
+    /// request and may be stale.
     case trustsOldClockReadings
     /// Starts a delayed task at once.
     case ignoresStartTime
@@ -144,10 +148,11 @@ package enum NodeMutation: String, MutationSwitch {
     case removesResultsSilently
     /// Promises a peer to keep a result while moving it off this node, then deletes it anyway.
     case dropsPromisedResults
-    /// Keeps claiming an array's members although they fail at once on this node or GPU.
+    /// Keeps claiming an array's members although they keep failing right after they start on this
+    /// node or GPU.
     case ignoresQuickFailures
-    /// Backs off from a quickly failing array as if this node were at fault, even if the array
-    /// fails on all nodes.
+    /// Stops claiming from an array whose members fail quickly, as if this node were at fault, even
+    /// if they fail on all nodes.
     case backsOffAlone
     /// Assigns a GPU to a task although programs outside Magpie occupy it.
     case ignoresBusyGPUs

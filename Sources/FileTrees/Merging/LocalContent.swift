@@ -1,7 +1,7 @@
 /// Finds extents that an earlier download left in a merge's destination, to skip fetching them.
 ///
-/// It reads at the extent's offset in the local file, partial download and conflict copy. A
-/// checksum must match, so neither an edit nor a crash can corrupt the result.
+/// An extent is looked for at its offset in three places: the local file, its partial download and
+/// its conflict copy. A checksum must match, so neither an edit nor a crash can corrupt the result.
 struct LocalContent {
     private let destination: MergeDestination
     private let options: MergeOptions

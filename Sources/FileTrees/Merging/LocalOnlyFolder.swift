@@ -55,7 +55,8 @@ package enum LocalOnlyFolder: Hashable, Sendable {
         }
     }
 
-    /// The first marker file in a folder, and the kind that it indicates.
+    /// Looks in `folder` for a file that identifies it as a `LocalOnlyFolder`, such as a virtual
+    /// environment; returns the first match's status and the kind of folder.
     static func marker(in folder: Descriptor) -> (status: FileStatus, kind: LocalOnlyFolder)? {
         markers.lazy.compactMap { marker in
             folder.status(of: FileName(marker.path)).map { ($0, marker.kind) }

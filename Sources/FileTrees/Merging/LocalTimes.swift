@@ -2,8 +2,8 @@ import Glibc
 
 /// Backdates a task's files, so that `make` sees local edits made after the upload as newer.
 struct LocalTimes {
-    /// Incoming files newer than a user's edit are backdated, in order, into the millisecond that
-    /// starts at this time.
+    /// The start of the millisecond into which downloaded files are backdated, keeping their order,
+    /// so that they are older than the user's local edit.
     private let squeezeStart: Int64?
     private let now: Int64
 
@@ -29,7 +29,8 @@ struct LocalTimes {
         entry.modifiedNanoseconds = min(entry.modifiedNanoseconds, now)
         guard entry.kind == .file, let squeezeStart, entry.modifiedNanoseconds > squeezeStart
         else { return false }
-        // Map each 67 ms to 1 ns, so 18 hours of mtimes fit into 1 ms in order.
+        // Backdate the files but keep their order: scale 67 ms down to 1 ns, so that 18 hours of
+        // mtimes fit into 1 ms.
         let offset = (entry.modifiedNanoseconds >> 26) - (squeezeStart >> 26)
         entry.modifiedNanoseconds = squeezeStart + min(offset, Self.millisecond - 1)
         return true

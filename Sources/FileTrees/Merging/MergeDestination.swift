@@ -6,9 +6,10 @@ struct MergeDestination {
     private(set) var folder: String
     private let path: String
     private let subpath: TreePath
-    /// The requested file's or folder's local name; empty if only its content goes into `folder`.
+    /// The local name of the file or folder being downloaded; empty if a folder's contents are
+    /// written directly into `folder`.
     private var name: [UInt8]
-    /// The local path of the folder that receives the requested folder's content.
+    /// The local folder into which the downloaded folder's contents are written.
     private let contentPath: [UInt8]
     private let separateFolders: [TreePath]
     private let suffix: [UInt8]

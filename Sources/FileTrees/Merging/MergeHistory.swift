@@ -12,7 +12,8 @@ package final class MergeHistory {
         package fileprivate(set) var paths: Set<TreePath> = []
         /// The total size of the files to merge.
         package fileprivate(set) var sizeBytes: UInt64 = 0
-        /// Merged paths that the tree no longer has, each folder after its content.
+        /// The previously merged paths that are missing from the new tree; a folder is listed after
+        /// its contents.
         package fileprivate(set) var gone: [TreePath] = []
     }
 
@@ -85,7 +86,8 @@ package final class MergeHistory {
 
     // MARK: Files that the task has since removed
 
-    /// Whether a local file or link is unchanged since a download from the task `options.author`.
+    /// Whether a local file or link was downloaded from task `options.author` and not changed
+    /// since.
     package func isUnchanged(_ path: TreePath, in folder: String, _ options: MergeOptions) -> Bool {
         OutputFolder.parent(of: path, in: folder)?.file.status(of: FileName(path.name))
             .map { options.origins.wasDownloaded($0, by: options.author) } ?? false
@@ -141,7 +143,8 @@ package final class MergeHistory {
         return hasher.digest() == content.digest
     }
 
-    /// The local name of a folder that a merge has made for a path.
+    /// The local name under which a merge created the tree's folder `path`; `nil` if no merge
+    /// created it.
     func createdName(of path: TreePath) -> [UInt8]? { records[path]?.createdName }
 
     func noteCreated(_ path: TreePath, named name: [UInt8]) {

@@ -4,7 +4,8 @@ package struct MergeOptions {
     package var unchangedSinceNanoseconds: Int64?
     /// Whether files and links are replaced even if they have changed.
     package var force = false
-    /// Which local files were sent or downloaded; others are backed up before being replaced.
+    /// Tells which local files were uploaded or downloaded; any other file is backed up before it
+    /// is replaced.
     package var origins = FileOrigins()
     /// Backs up replaced files whose content may exist nowhere else.
     package var replaced = ReplacedFiles()
@@ -24,12 +25,13 @@ package struct MergeOptions {
     package var downloads: DownloadGlobs?
     /// Records what the task wrote; set if the destination is the folder that was uploaded.
     package var comparison: FolderComparison?
-    /// The task or chunk that wrote the tree; it may overwrite its own earlier downloads.
+    /// The task or chunk that wrote the tree; files downloaded from it earlier may be overwritten.
     package var author = ""
-    /// The array or task that the tree belongs to, if its results are several trees.
+    /// The array or multi-node task that the tree belongs to, if its results consist of several
+    /// trees.
     ///
-    /// If set, a file that one chunk or rank wrote replaces a version that another had but did not
-    /// write.
+    /// If set, a file that one chunk or rank wrote replaces an unmodified copy downloaded from
+    /// another chunk or rank.
     package var group: String?
     /// The tasks whose outputs this task started from; files downloaded from them may be replaced.
     package var ancestors: [String] = []
@@ -49,15 +51,17 @@ package struct MergeOptions {
     /// As with `cp`, it is put inside a destination that is a folder or ends with a slash, and is
     /// otherwise renamed to the destination. For the root, only the tree's content is written.
     package var subpath = TreePath.root
-    /// The name that `subpath` has in a destination folder, if not its own.
+    /// A new local name for the downloaded file or folder, used if the destination is a folder;
+    /// `nil` keeps its name.
     package var name: [UInt8]?
     /// Whether only the content of a folder at `subpath` is written, as by `cp -r dir/. dest`.
     package var takesContent = false
     /// Whether an entry, and all below it, is left out.
     package var isExcluded: (TreePath) -> Bool = { _ in false }
-    /// The cache from uploading the destination folder; unused with a `subpath`.
+    /// The upload cache of the destination folder; unused if only a `subpath` is downloaded.
     ///
-    /// A local file that differs from its record counts as changed, and written files are added.
+    /// A local file that differs from its cached stamp counts as changed. The files that the merge
+    /// writes are added to the cache.
     package var cache: UploadCache?
     /// Called for each entry that was saved beside a conflicting local one.
     package var conflict: (MergeConflict) -> Void = { _ in }
@@ -76,8 +80,8 @@ package struct MergeOptions {
         comparison != nil && origins.isFromStep(after: group ?? author, local)
     }
 
-    /// Whether a downloaded local file may be replaced because the task started from it: it is an
-    /// unchanged upload, or an ancestor task's result.
+    /// Whether a previously downloaded file may be replaced because it was among this task's
+    /// inputs, as an unchanged upload or as an ancestor task's result.
     func yields(_ local: FileStatus) -> Bool {
         origins.wasDownloaded(local, by: FileOrigins.uploadAuthor)
             || ancestors.contains { origins.wasDownloaded(local, by: $0) }
@@ -88,7 +92,7 @@ package struct MergeOptions {
 package struct MergeConflict: Hashable, Sendable {
     /// Why the local entry was kept.
     package enum Reason: Hashable, Sendable {
-        /// The local entry may hold changes that the task did not have.
+        /// The local entry may contain changes that were not in the task's inputs.
         case changedLocally
         /// The local entry is of another kind, such as a folder where the tree has a file.
         case differentKind
@@ -115,15 +119,18 @@ package struct MergeConflict: Hashable, Sendable {
 package enum MergeNote: Hashable, Sendable {
     /// A local file or link was replaced; its old version is in the backup folder `keptIn`.
     case replaced(String, keptIn: String)
-    /// A local file was replaced, and these companion files were backed up with it.
+    /// The local file `of` was replaced, and was backed up in the folder `keptIn` together with the
+    /// listed companion files, such as database journals.
     case companions([String], of: String, keptIn: String)
-    /// A file or link that the task has since removed was moved into the backup folder `keptIn`.
+    /// A previously downloaded file or link was moved into the backup folder `keptIn`, because the
+    /// task has removed it.
     case withdrawn(String, keptIn: String)
     /// A local file was kept, because it came from a later task that used this task's outputs.
     case outdated(String)
     /// The tree's entries at this path were skipped, to protect a local folder such as a venv.
     case untouched(String, LocalOnlyFolder, TreePath)
-    /// The tree's entry was not written through a local link that leaves the destination.
+    /// The tree's entry was not written, because its path goes through a local symlink that points
+    /// outside the destination.
     case unfollowed(String, TreePath)
     /// A link was written that leads to nothing on this machine.
     case dangling(String, target: String)

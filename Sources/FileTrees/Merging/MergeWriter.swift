@@ -102,8 +102,9 @@ final class MergeWriter {
         options.force || isFromThisRun(local) || options.yields(local)
     }
 
-    /// Whether a local file was downloaded from this task or chunk, or from a sibling chunk or rank
-    /// that had the file but did not write it.
+    /// Whether a local file was downloaded from the task or chunk being merged.
+    ///
+    /// A download from a sibling chunk or rank also counts, unless that sibling wrote the file.
     private func isFromThisRun(_ local: FileStatus) -> Bool {
         isEarlierVersion(local)
             || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
@@ -130,18 +131,20 @@ final class MergeWriter {
             if options.marks.deleted.contains(own) { return true }
             guard companion.isJournal else { return false }
             let isBrought = options.journals.contains(own)
-            // With live sync on, it is live sync that removes journals downloaded from this task.
+            // A journal downloaded from this task is stale if the results no longer contain it. If
+            // live sync is on, leave the removal to live sync.
             if isFromThisRun(companion.status) { return !isBrought && options.history == nil }
             guard options.origins.wasSent(companion.status) else { return true }
-            // Treat an unrequested journal as deleted by the task; older nodes don't report it.
+            // If the download did not ask for the journal, assume that the task deleted it; older
+            // nodes do not report that deletion.
             return !isBrought
                 && (path == options.subpath
                     || options.downloads?.matches(own, isFolder: false) == false)
         }
     }
 
-    /// Whether the task's journals for this database would replace local journals; if so, the local
-    /// ones are backed up together with the database.
+    /// Whether `incoming` is a database whose downloaded journal files would replace local
+    /// journals, which must then be backed up with the local database.
     private func displacesJournals(_ incoming: IncomingEntry) -> Bool {
         let entry = incoming.new.entry
         guard options.marks.isMade(entry.path),
@@ -391,12 +394,14 @@ final class MergeWriter {
         if let cache, let status = folder.status(of: FileName(name)) { cache.replace(with: status) }
     }
 
-    /// Renames the entry over a local one; `false` if that changed since it was checked.
+    /// Replaces a local entry by renaming the downloaded entry over it; `false` if the local entry
+    /// has changed since it was checked.
     private func replace(
         _ local: FileStatus, at name: [UInt8], by new: NewEntry, keeps: Bool,
         along companions: [CompanionSet.Companion] = []
     ) throws(FileTreeError) -> Bool {
-        // Stat again, since closing (on a network file system) and backing up can be slow.
+        // Stat the local file again before each step: the user may edit it during a slow backup or
+        // a slow `close` on a network file system.
         func status() -> FileStatus? { new.folder.file.status(of: FileName(name)) }
         guard keeps || !companions.isEmpty || status() != local else {
             return try rename(new, to: name, replaces: true)

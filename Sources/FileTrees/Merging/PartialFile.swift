@@ -7,9 +7,11 @@ import Glibc
 struct PartialFile {
     let file: Descriptor
     let name: FileName
-    /// The size of the data that an earlier download left, possibly of another version.
+    /// How many bytes an earlier download left in this file; they may belong to a different version
+    /// of the file.
     let earlierBytes: UInt64
-    /// The final mode, applied last so that the owner can reopen the incomplete file.
+    /// The file's final permissions; applied only on completion, so that the owner can always
+    /// reopen a partial file.
     private let mode: mode_t
 
     /// The smallest file whose download can be resumed.
@@ -20,7 +22,8 @@ struct PartialFile {
         Array(".magpie-\(String(TreePath(unchecked: target).stableHash, radix: 36)).tmp".utf8)
     }
 
-    /// Renames a new temporary file to the partial name, or opens an existing partial file.
+    /// Makes the new temporary file `fresh` the resumable partial file for `target`, or opens the
+    /// partial file that an earlier download left.
     init?(
         for target: [UInt8], from fresh: Descriptor, named temporary: FileName,
         in folder: Descriptor
@@ -40,7 +43,8 @@ struct PartialFile {
         fchmod(file.number, mode | 0o600)
     }
 
-    /// Removes a target's partial file after a download that did not use it.
+    /// Removes the partial file that an interrupted download of `target` left, after a later
+    /// download has completed without it.
     static func discard(for target: [UInt8], in folder: Descriptor, like whole: Descriptor) {
         let name = FileName(Self.name(for: target))
         if let held = lock(name, in: folder, like: whole) {
@@ -67,7 +71,8 @@ struct PartialFile {
         return lseek(file.number, bytes.count, SEEK_CUR) >= 0
     }
 
-    /// Truncates leftover data and renames the file back to `temporary`, still under the lock.
+    /// Truncates the partial file to `sizeBytes` and renames it to `temporary`, while still holding
+    /// its file lock.
     func end(sizeBytes: UInt64, as temporary: FileName, in folder: Descriptor) -> Bool {
         (earlierBytes <= sizeBytes || ftruncate(file.number, off_t(sizeBytes)) == 0)
             && (mode & 0o600 == 0o600 || fchmod(file.number, mode) == 0)

@@ -15,8 +15,10 @@ package final class ReplacedFiles {
     /// Prepares for backups; their folder is created on first use.
     package init() {}
 
-    /// Creates a backup store for files outside `destination`, which uses the subfolder `names` of
-    /// the backup folder of `files`.
+    /// Creates a backup store for replaced files that lie outside `destination`.
+    ///
+    /// It shares the backup folder of the store `files`, and writes to the subfolder whose path
+    /// components are `names`.
     package init(_ names: [String], among files: ReplacedFiles, in destination: String) {
         outer = (files, destination, names)
     }
@@ -64,7 +66,9 @@ package final class ReplacedFiles {
         }
     }
 
-    /// Backs up and removes a file or link; if its status changed, keeps it and returns `nil`.
+    /// Backs up and removes a file or link, and returns the backup folder.
+    ///
+    /// If the file no longer matches `status`, it stays in place and the result is `nil`.
     func move(
         _ name: [UInt8], being status: FileStatus, in parent: OutputFolder,
         as names: [ArraySlice<UInt8>], below destination: String

@@ -2,10 +2,11 @@ import CShims
 import Glibc
 import OperatingSystem
 
-/// Collects the entries that merges have placed, so that they can be flushed to disk together.
+/// Collects the entries that merges have written, so that they can be flushed to disk together.
 ///
-/// A few entries are flushed one by one, since `syncfs` also waits for other programs' writes. For
-/// many, one `syncfs` of each file system is much faster. One thread at a time may use it.
+/// If there are few entries, each is flushed separately, since `syncfs` also waits for other
+/// programs' writes. If there are many, one `syncfs` per file system is much faster. Only one
+/// thread at a time may use this object.
 package final class UnsyncedWrites: @unchecked Sendable {
     private var entries: [(name: FileName, folder: Descriptor)] = []
     /// A folder on each file system that was written, by device number.

@@ -1,12 +1,13 @@
 import Glibc
 
-/// Measures the selected part of a task's folder, and finds entries that no tree can hold.
+/// Measures the files selected from a task's folder, and finds the entries that cannot be stored in
+/// a tree.
 package struct ChangeSurvey: Sendable {
     /// The total size of the files, not counting holes in sparse files.
     package private(set) var sizeBytes: UInt64 = 0
     /// How many files and links there are.
     package private(set) var entryCount: UInt64 = 0
-    /// The files that alone exceed the options' total size limit, in order.
+    /// The files that are each larger than the size limit for the whole tree, in path order.
     package private(set) var oversized: [TreePath] = []
     /// Renamed or chmod-ed inputs whose data is only in the overlay's lower layer, in order; set
     /// only when walking the upper layer alone.

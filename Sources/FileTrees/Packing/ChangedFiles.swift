@@ -1,6 +1,7 @@
 package import Model
 
-/// Finds which outputs a task changed, and which of those still have their input's content.
+/// Finds the output files that a task modified, and those among them whose content is nevertheless
+/// identical to the input.
 package struct ChangedFiles {
     /// The files and links that are new, or differ in any way from the task's inputs.
     package private(set) var paths: Set<TreePath> = []
@@ -29,7 +30,8 @@ package struct ChangedFiles {
         }
     }
 
-    /// Compares each `undecided` file with the task's input, and adds it to `touched` if equal.
+    /// Compares each changed file that kept its size with the task's input, and adds it to
+    /// `touched` if the content is equal.
     ///
     /// The input is taken from the first tree of `inputs` that contains the path.
     package mutating func compare(

@@ -40,7 +40,8 @@ package struct CheckpointMarks: Hashable, Sendable {
         ignored.reduce(into: PathTally()) { $0.add($1) }.text
     }
 
-    /// The mark files and their parent folders, in order; the same on every node.
+    /// Tree entries for the marker files that record deleted and ignored paths, and for their
+    /// parent folders, in an order that is the same on every node.
     func entries() throws(FileTreeError) -> [TreeEntry] {
         let files =
             deleted.map { Self.deletedFolder.appending($0.bytes[...]) }

@@ -1,20 +1,24 @@
-/// Finds the stored extents that a growing file still begins with, so only appended data is read.
+/// Finds the stored extents that remain valid when a file grows, so that only appended data is
+/// read.
 ///
-/// It compares only the file's beginning and its former end, where formats that are rewritten in
-/// place keep their headers and indexes. A change elsewhere goes unseen, so this is never used for
-/// a task's final results.
+/// It compares only the file's beginning and its former end, since file formats that are updated in
+/// place keep their headers and indexes there. A change elsewhere goes unseen, so this is never
+/// used for a task's final results.
 struct FileGrowth {
     private var reader: ItemReader
 
-    /// How many bytes before the file's previous end are compared with the stored version.
+    /// How many bytes at the end of a file's stored version are compared, to check that the file
+    /// was only appended to.
     private static let comparedSizeBytes = 64 << 10
-    /// Once a file ends in this many short extents, they are reread as one, to bound the manifest.
+    /// How many short extents may accumulate at the end of a growing file before their data is
+    /// packed again, to keep the manifest small.
     private static let shortCountMax = 64
 
     /// Reads the files' previously stored content from `source`.
     init(_ source: any BlobSource) { reader = ItemReader(source) }
 
-    /// The stamp's extents that the file still begins with; empty unless the file has grown.
+    /// The extents from `stamp` that can be reused because the file was only appended to; empty if
+    /// it has not grown.
     mutating func extents(
         of stamp: Stamp, in file: Descriptor, _ entry: TreeEntry, _ status: FileStatus
     )

@@ -1,8 +1,8 @@
 extension FileListing {
-    /// Replaces this listing's entries at `paths` with those of `other`.
+    /// Replaces this listing's entries at and below `paths`, and their `CheckpointMarks`, with the
+    /// entries from `other`.
     ///
-    /// That covers everything below the paths, and their `CheckpointMarks`. Missing parent folders
-    /// are copied too.
+    /// Missing parent folders are copied too.
     package mutating func take(_ paths: Set<TreePath>, from other: FileListing) {
         guard !paths.isEmpty else { return }
         func isTaken(_ path: TreePath) -> Bool {

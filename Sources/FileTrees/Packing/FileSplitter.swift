@@ -1,9 +1,10 @@
 import CShims
 import Glibc
 
-/// Reads a file in pieces that end at content-defined boundaries, so an edit changes few of them.
+/// Reads a file in pieces that end at content-defined boundaries, so an edit changes few pieces.
 ///
-/// The search for a boundary skips the first MiB of each piece, about 80% of all bytes.
+/// The search for a boundary skips the first MiB of each piece, so about 80% of all bytes are never
+/// scanned.
 final class FileSplitter {
     private let buffer = UnsafeMutableRawBufferPointer.allocate(
         byteCount: TreeLimits.contentSizeBytesMax, alignment: 16)

@@ -24,16 +24,18 @@ package struct FolderSurvey: Sendable {
     package private(set) var latestChange: (path: TreePath, nanoseconds: Int64)?
     /// The status of each existing file that the caller excluded from `fingerprint`.
     package private(set) var setAside: [TreePath: FileStatus] = [:]
-    /// The most recently changed files outside `setAside`: all, or at least `recentFilesMin`.
+    /// The most recently changed files, excluding those in `setAside`.
+    ///
+    /// Older files are dropped, but never so many that fewer than `recentFilesMin` remain.
     package private(set) var recentFiles: [TreePath: FileStatus] = [:]
 
-    /// How many files `recentFiles` keeps when trimmed, which happens at twice this count.
+    /// The size to which `recentFiles` is trimmed whenever it reaches twice this size.
     package static let recentFilesMin = 128
 
-    /// The timestamp that the kernel would give a file changed now, since 1970.
+    /// The timestamp that the kernel would give a file changed now, in nanoseconds since 1970.
     package static var nowNanoseconds: Int64 { FileClock.now }
 
-    /// Walks what is at `paths` below `top`, and follows no link on the way there or inside.
+    /// Surveys the folders at `paths` below `top`, without following any symlinks.
     ///
     /// - Parameters:
     ///   - paths: The folders, of which none lies in another.
@@ -51,7 +53,8 @@ package struct FolderSurvey: Sendable {
                 continue
             }
             if finding == .missing { finding = .folder }
-            // Add the top folder, which the walk omits: its mtime shows removed children.
+            // The walk omits the top folder, so add it here: its mtime changes when a child is
+            // removed.
             if path.isRoot, let status = folder.status { add(path, status, &hashers) }
             try Self.walk(folder, at: path) { item in
                 guard rules?.decide(item.path, item.status) != .skip else { return false }
@@ -74,7 +77,8 @@ package struct FolderSurvey: Sendable {
         var parent = try OutputFolder.destination(top).file
         for name in path.names {
             guard let kind = parent.status(of: FileName(name))?.kind else {
-                // The missing folder may be about to be replaced, so use its parent's ctime.
+                // The folder may be missing because a program is replacing it, so count its
+                // parent's ctime as a change.
                 if isOneOfSeveral, let status = parent.status { noteChange(of: path, status) }
                 return nil
             }

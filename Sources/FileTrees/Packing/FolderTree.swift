@@ -15,7 +15,9 @@ package struct FolderTree: Sendable {
     private let manifest: [BlobDigest: [UInt8]]
     private var pieces: [BlobDigest: (sizeBytes: Int, all: [Piece])] = [:]
 
-    /// Builds the manifest of the entries that `options` select, without storing any data; blocks.
+    /// Builds the manifest of the entries that `options` select, without storing any data.
+    ///
+    /// The call blocks its thread.
     package init(of folder: String, options: PackOptions) throws {
         var options = options
         options.contentSink = NoBlobs()

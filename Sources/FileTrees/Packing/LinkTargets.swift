@@ -7,12 +7,13 @@ package struct LinkTargets {
     private let changes: PackSelection
     private let tops: [String]
 
-    /// How many levels of links inside targets are followed; each level costs a walk.
+    /// The deepest nesting of symlinks to follow; each level needs another folder traversal.
     private static let roundsMax = 8
 
-    /// Prepares to resolve links in a task's `folder`; `changes` tells changed files from inputs.
+    /// Prepares to resolve the symlinks in a task's `folder`.
     ///
-    /// `tops` are the folder's other paths in the container, besides `/work`.
+    /// `changes` distinguishes the files that the task changed from its inputs. `tops` are the
+    /// paths, besides `/work`, at which the container sees the folder.
     package init(in folder: String, changes: PackSelection, tops: [String] = []) {
         (self.folder, self.changes, self.tops) = (folder, changes, tops)
     }
@@ -29,12 +30,14 @@ package struct LinkTargets {
         }
         let resolver = LinkResolver(tops: tops, target: target(of:))
         var routes = globs.literalPaths.compactMap(resolver.resolve)
-        // Add intermediate links last, or their whole targets would be added too.
+        // The symlinks crossed on the way to a target. They join `globs` last, or everything that
+        // they point to would be selected too.
         var passed: Set<TreePath> = []
         for round in 0...Self.roundsMax {
             var isWider = round == 0
             for route in routes {
-                // Skip a link to one of its own ancestors, which would add everything.
+                // Skip a symlink that points to a folder containing the link, since following it
+                // would select everything.
                 guard let link = route.links.first, !route.end.contains(link) else { continue }
                 passed.formUnion(route.links)
                 isWider = globs.add(route.end) || isWider

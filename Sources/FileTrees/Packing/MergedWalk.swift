@@ -42,7 +42,8 @@ final class MergedWalk {
         }
     }
 
-    /// The next path in the merged order; also starts the walkers whose destination is that path.
+    /// The next path in sort order across all sources; also starts walking the sources that are
+    /// placed at that path.
     private func nextPath() -> TreePath? {
         if active.contains(where: { $0.current == nil }) { active.removeAll { $0.current == nil } }
         var least = active.lazy.compactMap { $0.current?.path }.min()
@@ -53,7 +54,8 @@ final class MergedWalk {
         return least
     }
 
-    /// Picks the entry for a path; an explicit source wins over an entry found by walking.
+    /// Picks the entry to pack when several sources have the same path; a source that was given
+    /// explicitly wins over an entry inside another source's folder.
     private func chosen(among walkers: [SourceWalker]) throws(FileTreeError) -> WalkItem? {
         guard let winner = walkers.last?.current else { return nil }
         for walker in walkers.dropLast() {

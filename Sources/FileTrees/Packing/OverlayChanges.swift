@@ -3,14 +3,18 @@ import Glibc
 
 /// Detects what a task changed in an overlay, during a walk of the merged files.
 ///
-/// The upper folder limits where to look, so the inputs are not walked. It is no list of changes:
-/// it also holds files that were only opened for writing, and a renamed folder is empty there.
+/// The upper layer shows where to look, so the inputs need not be walked. But it is not an exact
+/// list of changes: it also holds files that were only opened for writing, and a renamed folder is
+/// empty there.
 final class OverlayChanges {
     private struct Level {
         let path: TreePath
         let inputs: Descriptor?
         let upper: Descriptor?
-        /// Whether the folder's entries outside the overlay's `upper` layer are all unmoved inputs.
+        /// Whether the overlay's upper layer has this folder, and neither it nor an ancestor was
+        /// renamed.
+        ///
+        /// If so, every entry that the upper folder lacks is an unchanged input.
         let isInPlace: Bool
     }
 
@@ -61,7 +65,8 @@ final class OverlayChanges {
 }
 
 extension PathTally {
-    /// Counts the entries of an overlay's `lower` layer hidden by different ones in `upper`.
+    /// Counts the entries in an overlay's `lower` layer that the `upper` layer has changed or
+    /// deleted.
     package init(of lower: String, hiddenBy upper: String) throws {
         self.init()
         var folders = [(path: TreePath.root, file: try OutputFolder.destination(lower).file)]

@@ -6,7 +6,7 @@ struct PackCoverage {
         /// The blob's bytes before this offset are covered.
         var end: Int32 = 0
         let sizeBytes: Int32
-        /// The total length of the extents; content that is used repeatedly counts each time.
+        /// The total length of the extents in this blob, counting duplicates.
         var fileBytes: UInt64 = 0
     }
 
@@ -23,7 +23,8 @@ struct PackCoverage {
     /// Whether some blob has bytes that no extent covers.
     var hasGaps: Bool { uses.values.contains { $0.end < $0.sizeBytes } }
 
-    /// The blobs that the added extents cover entirely, and the size of the file content in them.
+    /// The blobs whose every byte is in an extent added so far, and how many bytes of file content
+    /// they hold.
     var whole: (blobs: BlobSet, fileBytes: UInt64) {
         let covered = uses.lazy.filter { $0.value.end == $0.value.sizeBytes }
         return (BlobSet(keys: covered.map(\.key)), covered.reduce(0) { $0 + $1.value.fileBytes })
@@ -42,7 +43,8 @@ package struct SharedUploadPlan: Sendable {
     /// The size of the files that must be read.
     package let newSizeBytes: UInt64
 
-    /// Plans from the cache and `presentBlobs` of `options`; throws if a tree limit is exceeded.
+    /// Computes an upload's size and which blobs it can reuse, from `options.cache` and
+    /// `options.presentBlobs`; throws if a tree limit is exceeded.
     package init(of sources: [PackSource], options: PackOptions) throws {
         let walk = try SelectedWalk(sources, options: options)
         let cache = options.cache.map { StampReader(path: $0.path) }

@@ -2,7 +2,8 @@ extension PackOptions {
     /// Widens the selection of files in `folder`, so that no database is packed without its
     /// journals.
     ///
-    /// When selecting changed files, a journal with data also adds its database. Replaces `filter`.
+    /// If only changed files are selected, a database is also packed when its selected journal
+    /// contains data. This method overwrites `filter`.
     package mutating func completeDatabases(in folder: String) throws {
         let takesDatabases: Bool
         switch selection {

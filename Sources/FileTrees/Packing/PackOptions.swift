@@ -8,16 +8,21 @@ package struct PackSource: Hashable, Sendable {
     package var destination: TreePath
     /// Whether `.gitignore` and `.magpieignore` apply, and `.git` is left out.
     package var usesIgnoreRules: Bool
-    /// Lets the ignore rules query Git and warn; without it they only read ignore files.
+    /// Lets the ignore rules run Git and emit warnings; if `nil`, the rules come from ignore files
+    /// alone.
     package var ignoreContext: IgnoreContext?
     /// Paths in the tree to leave out of this source.
     package var omittedPaths: [TreePath] = []
     /// Subfolders that are sent although Git ignores them; `.magpieignore` overrides this.
     package var keptFolders: [TreePath] = []
-    /// Real paths of Python's import folders; if any, Git-ignored modules are sent too.
+    /// The real paths of the folders from which Python imports modules.
+    ///
+    /// If the list is not empty, Python modules are uploaded even when Git ignores them.
     package var moduleFolders: [String] = []
-    /// If set, symlinks are packed as their targets, except those that point into, or to an
-    /// ancestor of, one of these real paths.
+    /// If set, symlinks are dereferenced when packed.
+    ///
+    /// A link stays a link only if its target lies inside one of these real paths, or contains one
+    /// of them.
     package var keptLinkTargets: [String]?
     /// Whether `__pycache__` folders are left out.
     package var omitsBytecode = false
@@ -51,7 +56,8 @@ package enum PackSelection: Sendable {
     /// The entries changed since unpacking, judged by the stamp file `baseline`; all entries if
     /// that file is missing.
     case changed(baseline: String)
-    /// What is new or changed in an overlay of `upper` over `inputs`, mounted at the source.
+    /// Selects the new and changed entries of a source that is an overlayfs mount, with `inputs` as
+    /// its lower layer and `upper` as its upper layer.
     case overlaid(inputs: String, upper: String)
     /// Selects the entries that the patterns match.
     case matching(DownloadGlobs)
@@ -71,10 +77,11 @@ package enum PackDecision: Comparable, Sendable {
 
 /// How a tree is packed.
 package struct PackOptions {
-    /// Whether a task controls the source's files; a source that is a symlink is then not followed.
+    /// Whether a task, rather than the user, controls the files to pack.
     ///
-    /// If set, a file that changes during the read is packed as read. If not set, any change but an
-    /// append is an error, and downloads' temporary files and `.magpie/replaced` are left out.
+    /// If set, a source that is a symlink is not followed, and a file that changes during the read
+    /// is packed as read. If not set, any change but an append is an error, and `.magpie/replaced`
+    /// and the temporary files of downloads are left out.
     package var isUntrusted = false
     /// Which entries are packed.
     package var selection = PackSelection.all
@@ -98,8 +105,8 @@ package struct PackOptions {
     package var presentBlobs = BlobSet()
     /// Whether to check reused packs for data outside the tree (`PackResult.hasPartialPack`).
     package var auditsPacks = false
-    /// The source of the blobs in `presentBlobs`; if set, a file that has grown has only its
-    /// appended part packed.
+    /// Where to read already stored blobs; if set, only the appended part of a grown file is
+    /// packed.
     package var growthSource: (any BlobSource)?
     /// Files whose content can change while their `stat` data does not, so they bypass the cache.
     package var uncachedPaths: Set<TreePath> = []
@@ -134,7 +141,8 @@ package struct PackResult: Sendable {
     package var vanishedCount: Int
     /// The Git-ignored files that changed while they were read, or could not be read.
     package var unsteady = PathTally()
-    /// The links whose targets are not in the tree, if the options ask for them.
+    /// The symlinks whose targets are outside the tree; collected only if `PackOptions` requests
+    /// it.
     package var looseLinks: [LooseLink]
     /// The size of the files that were found in the upload cache, and so not read.
     package var reusedSizeBytes: UInt64

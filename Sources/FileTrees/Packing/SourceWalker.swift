@@ -8,7 +8,8 @@ struct WalkItem {
     /// The folder against which `name` is resolved.
     var folder: Descriptor
     var name: FileName
-    /// Whether to dereference `name`: only for a source's root, or a link whose target is not sent.
+    /// Whether to follow `name` if it is a symlink; true only for a source's root, or for a link
+    /// whose target is not otherwise uploaded.
     var follows: Bool
     fileprivate var shared: SharedSource
     /// Whether the entry is Git-ignored but sent with a project.
@@ -40,8 +41,8 @@ struct WalkItem {
         return !own.split(separator: .slash).starts(with: target)
     }
 
-    /// Throws the last system call's error, unless `isTolerated` and the entry was removed or
-    /// replaced.
+    /// Handles a failed read of an entry: throws, unless the entry was removed or replaced and
+    /// `isTolerated` is set.
     ///
     /// The removal of an entry that the user did not explicitly request is always tolerated.
     func tolerateChange(_ isTolerated: Bool) throws(FileTreeError) {
@@ -71,7 +72,10 @@ final class SourceWalker {
         let folder: Descriptor
         var listing: FolderListing
         var rules: IgnoreRules?
-        /// Whether the folder was yielded; one that is only searched is yielded at its first match.
+        /// Whether the walk has emitted this folder.
+        ///
+        /// A folder that is only searched for matches is emitted when the first match is found in
+        /// it.
         var isYielded: Bool
         var ahead = StatusBatch()
 
@@ -167,7 +171,7 @@ final class SourceWalker {
             Level(item: item, folder: folder, listing: listing, rules: rules, isYielded: isYielded))
     }
 
-    /// Handles one name in the current folder: makes it the next entry, searches it or skips it.
+    /// Emits one item of the current folder as the next tree entry, descends into it, or skips it.
     private func visit(_ name: ArraySlice<UInt8>, status: stat?) throws(FileTreeError) {
         let last = levels.count - 1
         var item = levels[last].item

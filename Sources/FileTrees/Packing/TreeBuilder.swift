@@ -44,24 +44,26 @@ final class TreeBuilder {
         try enqueue(.extent(extent))
     }
 
-    /// Adds a piece of the latest file as a blob of its own.
+    /// Stores the next piece of the most recently added file as a separate blob.
     func addBlob(_ content: UnsafeRawBufferPointer) throws {
         let digest = try outlet.put(content)
         try add(
             Extent(blob: digest, blobSizeBytes: content.count, offset: 0, length: content.count))
     }
 
-    /// Adds the whole content of the latest file to the open pack.
+    /// Appends the content of the most recently added file to the pack that is being filled.
     func addToPack(_ content: UnsafeRawBufferPointer, path: TreePath) throws {
         waiting.append(.packed(pack.count..<pack.count + content.count))
         pack.append(contentsOf: content)
-        // Cut packs by path hash, weighted by size, so every upload cuts at the same files.
+        // A hash of the path decides whether the pack ends here, with a probability proportional to
+        // the file's size, so every upload ends its packs at the same files.
         let endsPack = Int(path.stableHash >> 8) % Self.packSizeBytesMin < content.count
         let isFull = pack.count > TreeLimits.contentSizeBytesMax - Self.packedSizeBytesMax
         if isFull || (endsPack && pack.count >= Self.packSizeBytesMin) { try seal() }
     }
 
-    /// Stores the remaining blobs and the root, waits for the sink, and replaces the cache.
+    /// Stores the remaining blobs and the tree's root, waits until the `BlobSink` has accepted
+    /// them, and saves the new upload cache.
     func finish() throws -> FileTree {
         try seal()
         let tree = try manifest.finish()

@@ -3,9 +3,10 @@ import Model
 
 /// Turns local files into the blobs of a tree.
 package enum TreePacker {
-    /// Packs the sources into a sink, and returns once the sink has taken the root.
+    /// Packs the sources into blobs, and returns once `sink` has accepted the tree's root blob.
     ///
-    /// Sockets, FIFOs and devices are left out, hard links become copies, and set-ID bits are dropped.
+    /// Sockets, FIFOs and devices are left out, hard links become copies, and set-ID bits are
+    /// dropped.
     package static func pack(
         _ sources: [PackSource], into sink: some BlobSink, options: PackOptions = PackOptions()
     ) throws -> PackResult {
@@ -54,7 +55,8 @@ package enum TreePacker {
     }
 }
 
-/// Reads each entry of a walk, or takes it from the cache.
+/// Packs each entry that a folder walk finds, by reading it or by reusing its extents from the
+/// upload cache.
 private final class EntryPacker {
     private(set) var reusedSizeBytes: UInt64 = 0
     private(set) var vanished: [TreePath] = []
@@ -168,7 +170,8 @@ private final class EntryPacker {
         return true
     }
 
-    /// Packs a file only up to its size when opened, so a growing file can't exceed task limits.
+    /// Reads and packs a file, but only up to the size that it had when opened, so that a growing
+    /// file can't exceed task limits.
     private func read(_ item: WalkItem, as entry: TreeEntry, after stamp: Stamp?) throws {
         guard let file = item.folder.openFile(item.name, follows: item.follows) else {
             return try skip(item)
@@ -180,7 +183,8 @@ private final class EntryPacker {
         let status = isUntrusted ? item.status : opened
         var entry = entry
         (entry.mode, entry.modifiedNanoseconds) = (status.mode, status.modifiedNanoseconds)
-        // Don't reuse a just-changed file: another edit could keep its status ("racily clean").
+        // Don't cache the extents of a file that changed in this clock tick: another edit could
+        // leave its `stat` data the same (Git's "racily clean").
         let isReusable =
             (growth != nil || FileClock.hasPassed(status.changedNanoseconds))
             && !uncachedPaths.contains(item.path)

@@ -2,9 +2,11 @@
 package struct UploadSizes: Sendable {
     /// The entry count and size that the packed tree would have.
     package let total: TreeProgress
-    /// The size of the uncached files in each top-level entry, largest first.
+    /// For each top-level file or folder, the total size of its files that are not in the upload
+    /// cache; largest first.
     package let parts: [(path: TreePath, sizeBytes: UInt64)]
-    /// The links whose targets are not in the tree, if the options ask for them.
+    /// The symlinks whose targets are outside the tree; collected only if `PackOptions` requests
+    /// it.
     package let looseLinks: [LooseLink]
 
     /// Walks the sources; throws on clashes and exceeded limits.

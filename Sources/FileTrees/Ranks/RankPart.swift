@@ -57,7 +57,8 @@ package struct RankPart {
     package var notes: Notes
 
     private static let notesPath = TreePath(unchecked: Array(".magpie-rank-notes".utf8))
-    /// The size limit of the encoded notes: enough for the largest tree, at ordinary path lengths.
+    /// The size limit of the metadata that a rank stores with its checkpoint for merging: enough
+    /// for the largest tree, at ordinary path lengths.
     private static let notesSizeBytesMax: UInt64 = 512 << 20
 
     /// Creates a rank's checkpoint part from its files and merge metadata.

@@ -15,7 +15,8 @@ struct RoundMoves {
 
     private struct Shared {
         var move: FolderMove
-        /// The ranks that made this same move, lowest first; it is applied once.
+        /// The ranks that made this folder rename or removal, lowest first; it is applied only
+        /// once.
         var ranks: [Int]
         /// Whether the lowest rank that moved the folder then recreated it at its old path.
         let isRemade: Bool
@@ -77,7 +78,8 @@ struct RoundMoves {
         }?.move
     }
 
-    /// Where other ranks' renames, except the last, would have put earlier versions of a file.
+    /// The paths to which other ranks' folder renames may have moved older versions of this rank's
+    /// file; the last rename of its folder is excluded.
     func earlierPlaces(of path: TreePath, of rank: Int) -> [TreePath] {
         let foreign = shared.filter { !$0.ranks.contains(rank) }.map(\.move)
         let renames = foreign.indices.filter {

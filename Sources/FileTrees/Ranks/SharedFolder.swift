@@ -1,9 +1,9 @@
 package import Model
 
-/// Merges the checkpoint folders of ranks into what a shared disk would hold.
+/// Merges the ranks' checkpoint folders, as if all ranks had written to one shared disk.
 ///
-/// Each round applies every rank's changes since the last round: folder moves, then removed files,
-/// then written ones. Only small files' data is read.
+/// Each round applies every rank's changes since the last round: folder moves, then file removals,
+/// then writes. Only small files' data is read.
 package struct SharedFolder {
     /// The contents of each rank's folder at the last checkpoint round.
     package struct Memory: Hashable, Sendable {
@@ -15,13 +15,16 @@ package struct SharedFolder {
         var ranks: [Int: Rank] = [:]
     }
 
-    /// Why the merged folder may not be what a shared disk would hold.
+    /// Why the ranks' merged checkpoint folder may differ from what they would have written to one
+    /// shared disk.
     package enum Obstacle: Hashable, Sendable {
-        /// A rank has written a file again after another rank renamed its folder.
+        /// Rank `writer` wrote a file again after rank `renamer` had renamed the file's folder.
         case overtaken(TreePath, writer: Int, renamer: Int)
-        /// A rank wrote to a folder that another rank then moved into the checkpoint from outside.
+        /// Rank `writer` wrote to a folder outside the checkpoint folder, and another rank then
+        /// moved that folder inside.
         case movedIn(TreePath, writer: Int)
-        /// A rank renamed an unknown folder to this path; other ranks' files may belong in it.
+        /// A rank renamed a folder to this path, but the old path is unknown, so files that other
+        /// ranks wrote there may be missing.
         case unseenRename(to: TreePath, renamer: Int)
     }
 
@@ -43,7 +46,8 @@ package struct SharedFolder {
     package private(set) var writers: Set<Int> = []
     /// A path to which ranks have written different content.
     package private(set) var conflict: TreePath?
-    /// A renamed folder that lacks a rank's files, because that rank has since overwritten them.
+    /// A folder that one rank renamed and that lacks another rank's files, because the other rank
+    /// has since overwritten them.
     package private(set) var incomplete: TreePath?
     /// Why the ranks' merged folder is not a valid checkpoint; `nil` if it is valid.
     package private(set) var obstacle: Obstacle?
@@ -57,10 +61,12 @@ package struct SharedFolder {
     private var carried: [FileListing.Item] = []
     private var removed: [TreePath] = []
     private var outside: [(rank: Int, folders: Set<TreePath>)] = []
-    /// The ranks whose last rename has an unknown source, with their current paths.
+    /// Each rank whose latest rename has an unknown source path, with the rename's destination and
+    /// all paths that the rank now has.
     private var unseen: [(rank: Int, destination: TreePath, paths: Set<TreePath>)] = []
 
-    /// Begins a checkpoint round's merge from the last round's result, if any.
+    /// Starts merging the ranks' files for a checkpoint round, on top of the previous round's
+    /// result, if any.
     package init(after last: (listing: FileListing, memory: Memory)?) {
         (listing, memory) = last ?? (FileListing(), Memory())
         isFirst = last == nil

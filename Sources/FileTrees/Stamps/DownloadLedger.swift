@@ -1,12 +1,12 @@
 import Glibc
 import Model
 
-/// Remembers the files that downloads wrote on this machine, wherever they are.
+/// Remembers all files that downloads wrote on this machine, in any folder.
 ///
-/// A file's record is its status fingerprint, which any change invalidates, and a hash of the task
-/// that produced it. An extent's record is its content checksum. Records are appended to shard
-/// files, so downloads can run concurrently and read only what they need. Losing records is safe:
-/// the file counts as the user's own, and is fetched again.
+/// For a file, it records a hash of the `stat` data, which any change invalidates, and a hash of
+/// the task that produced the file. For an extent, it records a checksum of the content. Records
+/// are appended to shard files, so downloads can run concurrently and read only what they need.
+/// Losing a record is safe: the file then counts as the user's own, and is fetched again.
 final class DownloadLedger {
     private let folder: String?
     /// The records from the loaded shards, and those that this process added.
@@ -15,12 +15,14 @@ final class DownloadLedger {
     private var unsaved: [UInt64: ByteWriter] = [:]
     private var unsavedCount = 0
 
-    /// The size at which a shard drops its older half.
+    /// The size at which a shard (one of the ledger's files) discards the older half of its
+    /// records.
     ///
     /// Together, the shards hold two million file records and as many extent records.
     static let shardSizeBytesMax = 512 << 10
     private static let shardCount: UInt64 = 64
-    /// The index of the shard for facts about whole tasks; lower shards hold files and extents.
+    /// The number of the ledger file (shard) for records about whole tasks; shards with lower
+    /// numbers record files and extents.
     private static let factShard = 2 * shardCount
     private static let recordSizeBytes = 16
     private static let unsavedCountMax = 4_096
@@ -113,7 +115,8 @@ final class DownloadLedger {
 }
 
 extension FileStatus {
-    /// A hash of the status that changes with the file, and is the same in every process.
+    /// A hash of the file's status; it changes when the file does, and all processes compute the
+    /// same value.
     var fingerprint: UInt64 {
         let times = [modifiedNanoseconds, changedNanoseconds].map { UInt64(bitPattern: $0) }
         return ([inode, sizeBytes, UInt64(mode)] + times).reduce(0) { Self.mixed($0 ^ $1) }

@@ -10,8 +10,10 @@ package final class FileOrigins {
         package let nanoseconds: Int64
     }
 
-    /// The author recorded for a downloaded file that is an unchanged input, instead of a task; any
-    /// result may replace that file.
+    /// The placeholder recorded instead of a task as the author of a downloaded file that is an
+    /// unchanged input.
+    ///
+    /// Any task's result may replace such a file.
     static let uploadAuthor = "unchanged upload"
 
     private let upload: UploadCache?
@@ -70,7 +72,8 @@ package final class FileOrigins {
             && !wasDownloaded(status)
     }
 
-    /// Stores `value` under the key `fact` if that is unset; returns whether it now equals `value`.
+    /// Records `value` under the key `fact`, unless the key already has a value; returns whether
+    /// the recorded value equals `value`.
     @discardableResult
     package func claim(_ fact: String, as value: String = "") -> Bool {
         if let known = ledger.value(ofFact: Self.hash(fact)) { return known == Self.hash(value) }
@@ -86,7 +89,8 @@ package final class FileOrigins {
         for ancestor in ancestors { claim("\(Self.hash(task)) follows \(ancestor)") }
     }
 
-    /// Whether a file came from a task that started from the files of `ancestor`.
+    /// Whether a local file was downloaded from a task that had the files of task `ancestor` as
+    /// inputs.
     func isFromStep(after ancestor: String, _ status: FileStatus) -> Bool {
         ledger.author(of: status).map { knows("\($0) follows \(ancestor)") } ?? false
     }

@@ -6,7 +6,8 @@ struct Stamp: Hashable, Sendable {
     var status: FileStatus
     /// The blob ranges that hold the file's content.
     ///
-    /// Empty in the stamps of an unpacked folder, or if an edit could leave `status` unchanged.
+    /// Empty if the stamp was made by unpacking, or if the file could still be edited without
+    /// changing `status`.
     var extents: [Extent] = []
     /// Whether the file was uploaded although Git ignores it; Git then has no copy of it.
     var isIgnored = false

@@ -30,7 +30,8 @@ final class FreshWriter {
         try folders.closeAll()
         guard let baseline else { return }
         try baseline.commit()
-        // Wait a clock tick, so that any later edit gets a ctime other than the baseline's.
+        // Wait one clock tick, so that any later edit gets a different ctime from the one in the
+        // stamps.
         FileClock.waitUntilPassed(latestChangeNanoseconds)
     }
 

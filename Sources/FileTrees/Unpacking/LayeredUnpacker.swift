@@ -98,7 +98,8 @@ package final class LayeredUnpacker {
             latestChangeNanoseconds = max(latestChangeNanoseconds, item.status.changedNanoseconds)
         }
         try baseline.commit()
-        // Wait a clock tick, so that any later edit gets a ctime other than the baseline's.
+        // Wait one clock tick, so that any later edit gets a different ctime from the one in the
+        // stamps.
         FileClock.waitUntilPassed(latestChangeNanoseconds)
     }
 

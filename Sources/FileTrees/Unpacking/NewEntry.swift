@@ -94,7 +94,7 @@ final class NewEntry {
         }
     }
 
-    /// Whether another entry of the folder has the same content; must come before `complete`.
+    /// Whether `other`, in the same folder, has this entry's content; call it before `complete`.
     func isIdentical(to other: FileName, status: FileStatus) throws(FileTreeError) -> Bool {
         if matching?.status == status, status.sizeBytes == sizeBytes { return true }
         try writeMatched()

@@ -7,7 +7,8 @@ struct OutputFolder {
         case nothing
         /// Set a new folder's owner, mode and mtime; it is private and writable until then.
         case apply(TreeEntry, FileOwner?)
-        /// Finish a new folder in a user's directory; its mode follows the user's umask.
+        /// Set the final metadata of a folder created among a user's files, honouring the user's
+        /// umask.
         case settle(TreeEntry)
         /// Restore the mode of an existing folder that was made writable.
         case restore(mode: mode_t)
@@ -83,7 +84,9 @@ struct OutputFolder {
     }
 }
 
-/// The open folders from the destination down to the current entry; closed on error too.
+/// The open folders on the path from the destination to the entry being unpacked.
+///
+/// They are closed even if unpacking fails.
 final class FolderStack {
     private var folders: [OutputFolder]
 

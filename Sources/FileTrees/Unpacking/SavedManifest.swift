@@ -4,7 +4,8 @@ package import Model
 /// A copy of an unpacked tree's manifest, which lets a `TreeDelta` build on that tree after its
 /// blobs are gone.
 ///
-/// The file `pages` holds the pages back to back, and `manifest` the root and the pages' sizes.
+/// The file `pages` holds the concatenated manifest pages. The file `manifest` holds the root blob
+/// and each page's size.
 package struct SavedManifest: BlobSource {
     let manifest: TreeManifest
     package let pageCache: PageCache?

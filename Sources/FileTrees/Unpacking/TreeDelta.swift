@@ -2,7 +2,8 @@ import Model
 
 /// The overlayfs layer that turns one unpacked tree into another.
 ///
-/// It compares only the manifest pages that differ, and those with their entries' parent folders.
+/// Only the manifest pages that differ are compared, along with the pages that list their entries'
+/// parent folders.
 package struct TreeDelta {
     /// The entry count and size of the overlay layer that holds the differences.
     package private(set) var size = TreeProgress()
@@ -10,13 +11,15 @@ package struct TreeDelta {
     package private(set) var isWorthwhile = false
     /// The new tree's manifest pages that hold the delta's entries; all pages were validated.
     private(set) var pages: [BlobDigest] = []
-    /// For each entry of `pages`, in order, whether it is written to the delta's overlay layer.
+    /// For each tree entry in the manifest pages `pages`, in order, whether it is written to the
+    /// overlay layer that holds the changes.
     private(set) var isWritten: [Bool] = []
     /// The roots of the subtrees that only the old tree has, in order.
     private(set) var removed: [TreePath] = []
 
-    /// The least `weight` that two trees must have in common for the old one to be reused; a
-    /// quarter of the old tree's weight is also required.
+    /// The minimum unpacking cost (`weight`) that reusing the old tree must save.
+    ///
+    /// The saving must also be at least a quarter of the old tree's cost.
     private static let sharedWeightMin: UInt64 = 1 << 20
 
     /// Computes the differences between an already unpacked tree and a new one.
@@ -28,8 +31,8 @@ package struct TreeDelta {
         let changed =
             before.filter { !newRuns.contains($0.pages) }
             + after.filter { !oldRuns.contains($0.pages) }
-        // Collect the ancestors of each changed page run's first entry. All other parent folders of
-        // a run's entries are in the run itself.
+        // Find the folders that contain the changed pages' entries but are listed on earlier pages:
+        // these are the ancestors of each `PageRun`'s first entry.
         let folders = Set(
             changed.flatMap {
                 sequence(first: $0.first.parent, next: \.parent).prefix { !$0.isRoot }
@@ -47,12 +50,14 @@ package struct TreeDelta {
             >= max(Self.sharedWeightMin, TreeProgress(old.manifest.tree).weight / 4)
     }
 
-    /// Records which entries belong in the delta; returns the unpacking cost of the changed ones.
+    /// Compares two trees and marks the entries to write; returns the cost of unpacking the changed
+    /// entries.
     private mutating func compare(_ old: PageEntries, _ new: PageEntries) throws -> UInt64 {
         var changed = TreeProgress()
         /// The new tree's folders above the current path.
         var above: [(path: TreePath, index: Int)] = []
-        /// The last visited path that is deleted, or is a file or link, in the new tree.
+        /// The most recently visited path that is not a folder in the new tree: it is deleted, a
+        /// file or a link.
         ///
         /// It already hides the old tree's entries below it, so they need no overlayfs whiteout.
         var hiding: TreePath?

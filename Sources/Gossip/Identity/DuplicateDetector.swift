@@ -28,7 +28,8 @@ struct DuplicateDetector: Sendable {
         var isOlder: Bool
     }
 
-    /// After a start at a new address, the check whether a daemon still runs at the old one.
+    /// The check that a node makes when it starts at a new address, to see whether its previous
+    /// daemon still runs at the old address.
     private struct StartupCheck: Sendable {
         let address: PeerAddress
         let endsAt: Instant
@@ -44,7 +45,8 @@ struct DuplicateDetector: Sendable {
     private(set) var duplicate: Duplicate?
     /// The members that accept another process as this node; bounded by the cluster size.
     private(set) var refusers: Set<NodeID> = []
-    /// The address of the other process with this node's key, from the latest member's refusal.
+    /// The address of the other process with this node's key, as reported by the member that last
+    /// refused this process.
     private var reportedAddress: PeerAddress?
     /// The shared rate limit for queries and answers sent to possible duplicates.
     private var messageLimit: RateLimit
@@ -79,7 +81,8 @@ struct DuplicateDetector: Sendable {
         }
     }
 
-    /// Queries this node's former address for a duplicate again, or ends the check on timeout.
+    /// Continues the startup check for a duplicate process: queries this node's former address
+    /// again, or starts the node after the timeout.
     mutating func continueStartupCheck(context: NodeContext) -> [Action] {
         guard let check = startupCheck else { return [] }
         guard check.endsAt > context.now else {
@@ -108,8 +111,8 @@ struct DuplicateDetector: Sendable {
         }
         emit(.dropped(reason: "own key under another boot"))
         guard packet.channel == .datagram else { return [] }
-        // The packet may be a replay, so query its sender. Send the query before the answer: the
-        // answer may stop the sender, which then could not reply.
+        // The packet may be a replay, so ask whether its sender is running. Ask before answering
+        // the sender's own query, since that answer may make the sender stop.
         var actions: [Action] = []
         if sessions.isChallengeDue(for: packet, at: context.now) {
             actions.append(.query(packet.source))
@@ -120,7 +123,8 @@ struct DuplicateDetector: Sendable {
         return actions
     }
 
-    /// Handles a member's report that it refuses process `boot` as a duplicate of one at `address`.
+    /// Handles a report that `member` refuses this node's process `boot`, because another process
+    /// with the same key runs at `address`.
     mutating func refused(
         _ boot: BootID, by member: NodeID, for address: PeerAddress, table: MemberTable,
         context: NodeContext, emit: (GossipEffect) -> Void
@@ -194,8 +198,8 @@ struct DuplicateDetector: Sendable {
     }
 
     private func mustYield(to other: Duplicate, table: MemberTable) -> Bool {
-        // No member has refused this process: stop only if it has no live peer and the duplicate is
-        // at its former address.
+        // If no member has refused this process, it stops only if it has no live peer and the
+        // duplicate runs at this node's former address.
         guard !refusers.isEmpty else { return table.isAlone && other.address == formerAddress }
         return other.isOlder || table.others(where: \.isProbed).allSatisfy(refusers.contains)
     }

@@ -5,7 +5,8 @@ extension Identity {
     /// The cluster; `nil` until this node belongs to one.
     var cluster: ClusterID? { ring?.cluster }
 
-    /// Whether another process with this node's key has rotated it, invalidating this one's key.
+    /// Whether this process's key is invalid, because a duplicate process of this node has rotated
+    /// the key.
     var isSuperseded: Bool { ring.map { $0[id] != nil && $0[id] != key.publicKey } ?? false }
 
     /// The current key of a node that is admitted and not evicted.
@@ -14,7 +15,8 @@ extension Identity {
     /// Whether a committed eviction names the node.
     func isEvicted(_ node: NodeID) -> Bool { ring?.isEvicted(node) ?? false }
 
-    /// Whether to gossip a node's statements: true for members and explicitly evicted nodes.
+    /// Whether to gossip alive, leave and suspect messages about a node: true for members and
+    /// explicitly evicted nodes.
     func sharesStatements(of node: NodeID) -> Bool { key(of: node) != nil || isEvicted(node) }
 
     /// Plans a node's eviction.

@@ -23,7 +23,7 @@ struct Identity: Sendable {
         case applied(removed: [NodeID])
     }
 
-    /// What a committed rotation of this node's key means for this process.
+    /// The outcome for this process once the lock has committed a rotation of this node's key.
     enum Rotation {
         case unchanged
         /// This process requested the key rotation, and now uses the new key.
@@ -93,9 +93,10 @@ struct Identity: Sendable {
 
     // MARK: Admissions
 
-    /// Whether this node may admit a joiner: always, except while its key is being rotated.
+    /// Whether this node may admit a joiner: always, except while this node's key is being rotated.
     ///
-    /// A rotation lists the nodes that the old key admitted, and would omit the joiner.
+    /// The rotation request lists the nodes that the old key admitted, so a later joiner would be
+    /// missing from the list.
     func mayAdmit(at now: Instant) -> Bool { admissionsPausedUntil <= now }
 
     /// Signs a joiner's admission and adds it to the ring; `nil` when the ring refuses it.
@@ -131,9 +132,9 @@ struct Identity: Sendable {
 
     /// The certificates of a node's key rotations and eviction, to send to a peer.
     ///
-    /// A peer that was offline may not know the signer's key. So this node re-signs certificates
-    /// about other nodes if it is a voter and has never rotated its key, since all nodes know that
-    /// key.
+    /// A peer that was offline may not know the original signer's key. But all nodes know the key
+    /// of a voter that has never rotated it, so such a voter re-signs the certificates about other
+    /// nodes.
     func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
         guard let ring else { return [] }
         let known = ring.certificates(about: node)
@@ -170,8 +171,8 @@ struct Identity: Sendable {
         guard let voided = ring?.changeRing(certificate) else { return nil }
         fingerprint ^= ringChange.fingerprint
         let isEvicted = evictsSelf(ringChange, voiding: voided)
-        // Write the change together with this node's ID (after a rotation) or its eviction, so that
-        // a crash cannot leave one without the other.
+        // If the change rotates this node's key or evicts this node, store the node's ID or
+        // eviction in the same write, so that a crash cannot separate them.
         let owner = ringChange.rotatedNode == id ? [MembershipRows.owner(id)] : []
         let eviction = isEvicted ? [MembershipRows.ownEviction(by: ringChange.mark)] : []
         emit(.persist(owner + eviction + [MembershipRows.ringChange(certificate)]))

@@ -1,8 +1,9 @@
 import Model
 
-/// A liveness check of a node's known process instance, begun when a second one appears.
+/// A check of whether a peer's known process is still alive, started when a second process appears
+/// with the same key.
 ///
-/// The nonce is drawn after the second appears, so a reply proves that both ran at once.
+/// The nonce is drawn after the second process appears, so a reply proves that both ran at once.
 struct Inquiry: Sendable {
     let node: NodeID
     /// The boot ID of the known process instance whose liveness is being checked.
@@ -15,7 +16,8 @@ struct Inquiry: Sendable {
     var nextAsk: Instant
     /// How many queries were sent.
     var asked = 0
-    /// The alive message of the peer's new process, applied if its known process does not reply.
+    /// The alive message from the peer's new process, to apply if the peer's old process does not
+    /// reply.
     var contender: AliveStatement?
 
     /// The most queries in one liveness check of a peer's process instance.
@@ -28,21 +30,25 @@ struct Inquiry: Sendable {
 struct Inquiries: Sendable {
     private var active: [NodeID: Inquiry] = [:]
 
-    /// The most concurrent liveness checks; any more are retried at the new process's next message.
+    /// The maximum number of concurrent checks that a peer's process is alive.
+    ///
+    /// A check over the limit is retried when the peer's competing process next sends a message.
     static let activeMax = 256
 
     var count: Int { active.count }
 
     subscript(node: NodeID) -> Inquiry? { active[node] }
 
-    /// Begins an inquiry; `false` if the limit is reached or the node already has one.
+    /// Starts checking whether a peer's process is alive; `false` if too many checks are running,
+    /// or that peer is already being checked.
     mutating func begin(_ inquiry: Inquiry) -> Bool {
         guard active[inquiry.node] == nil, active.count < Inquiries.activeMax else { return false }
         active[inquiry.node] = inquiry
         return true
     }
 
-    /// Stores an alive message from a process that competes for a node's ID, if it is the newest.
+    /// Stores an alive message from a peer's new process while the old process is being checked;
+    /// only the newest message is kept.
     mutating func contend(_ alive: AliveStatement) {
         guard let known = active[alive.subject]?.contender else {
             active[alive.subject]?.contender = alive

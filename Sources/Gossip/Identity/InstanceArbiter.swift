@@ -20,20 +20,23 @@ struct InstanceArbiter: Sendable {
         case send(Outgoing)
         /// Accept this process instance of the node.
         case accept(BootID, of: NodeID, PeerSession.Proof)
-        /// Record that the original instance replied, and forget the node's other instances.
+        /// Record that a peer's original process is still alive, and forget the other processes
+        /// that use the peer's key.
         case confirm(AuthenticPacket)
         /// Count a duplicate process of the node, and send it a `refusal` if its address is known.
         case reject(BootID, of: NodeID, at: PeerAddress?)
-        /// Apply the new instance's alive message, held while the original was being checked.
+        /// Apply the alive message from a peer's new process, which was held back while this node
+        /// checked whether the old process still runs.
         case adopt(AliveStatement)
         /// Request the node's alive message, if the stored one is from another process instance.
         case refresh(NodeID)
     }
 
-    /// The pending checks of whether a peer's original process still runs, after a second appeared.
+    /// The pending checks of whether a peer's original process still runs, each started when
+    /// another process appeared with the peer's key.
     private(set) var inquiries = Inquiries()
 
-    /// When a liveness check of an original instance is next retried or times out.
+    /// When the next check that a peer's original process is alive must be retried or times out.
     var nextDeadline: Instant? { inquiries.nextDue }
 
     // MARK: New instances
@@ -50,7 +53,8 @@ struct InstanceArbiter: Sendable {
             switch proof.channel {
             case .datagram:
                 proof.source == original.address || proof.source == sessions[node]?.source
-            // A stream challenge goes to the member table's address, so compare with that address.
+            // A challenge over a stream is sent to the peer's address in the member table, so
+            // compare that address.
             case .stream: table.address(of: node) == original.address
             }
         guard !isAtSameAddress else { return .accept }
@@ -83,7 +87,8 @@ struct InstanceArbiter: Sendable {
 
     // MARK: Inquiries
 
-    /// Ends a liveness check that the original instance answered; `nil` for any other packet.
+    /// Ends the liveness check of a peer's original process if `packet` is its answer; otherwise
+    /// returns `nil`.
     mutating func originalAnswered(
         _ packet: AuthenticPacket, sessions: PeerSessions, at now: Instant
     ) -> [Action]? {
@@ -99,8 +104,8 @@ struct InstanceArbiter: Sendable {
         }
         actions.append(.confirm(packet))
         for pending in sessions[node]?.pending ?? [] where pending.boot != inquiry.boot {
-            // Reject only processes that were running before the liveness check began. A later one
-            // may be the original, restarted after its reply.
+            // Reject as duplicates only the processes that were running before the liveness check
+            // began. A later process may just be the original daemon, restarted after it replied.
             guard let proof = pending.proof, proof.at <= inquiry.begun else { continue }
             let address = proof.channel == .datagram ? proof.source : nil
             actions.append(.reject(pending.boot, of: node, at: address))
@@ -112,7 +117,8 @@ struct InstanceArbiter: Sendable {
         return actions
     }
 
-    /// Challenges a peer's original process again or, at the timeout, accepts its newest process.
+    /// Handles an unanswered liveness check of a peer's original process: repeats the challenge or,
+    /// once the check has timed out, accepts the peer's newest process.
     mutating func timeOut(
         _ inquiry: Inquiry, sessions: PeerSessions, context: NodeContext
     ) -> [Action] {
@@ -139,8 +145,8 @@ struct InstanceArbiter: Sendable {
         inquiries.prolong(until: context.now + context.configuration.instanceTimeout)
     }
 
-    /// The message that tells a duplicate process that it is refused; `nil` if it is the accepted
-    /// one.
+    /// The message that refuses a peer's process as a duplicate; `nil` if `duplicate` is in fact
+    /// the peer's accepted process.
     ///
     /// Pass only an `address` that the duplicate replied from, so that no third party is flooded.
     func refusal(
@@ -156,7 +162,8 @@ struct InstanceArbiter: Sendable {
             via: .datagram)
     }
 
-    /// Starts a liveness check of the original instance, unless one is running or just succeeded.
+    /// Starts checking whether a peer's accepted daemon process is still alive, unless a check is
+    /// running or just succeeded.
     private mutating func inquire(
         about node: NodeID, _ original: PeerSessions.Instance, sessions: PeerSessions,
         context: inout NodeContext, emit: (GossipEffect) -> Void

@@ -32,11 +32,12 @@ struct Introducer: Sendable {
         return .toAnyKey(message, member, at: address, cluster: cluster)
     }
 
-    /// Introduces this node to the seeds that are due, except those at a live member's address.
+    /// Sends this node's credentials to the seed addresses that are due for contact, unless a live
+    /// member has that address.
     ///
-    /// This finds members whose stored addresses are all out of date
+    /// This reconnects a node whose stored peer addresses are all out of date
     /// (`Docs/Internals/Decisions/0041`). A seed's ID is unknown, so the frame has no receiver ID.
-    /// A member that receives it probes this node, and so reveals its own address.
+    /// A member that receives the frame probes this node, and so reveals its own address.
     mutating func contactSeeds(
         isLeaving: Bool, table: MemberTable, identity: Identity
     ) -> [Outgoing] {
@@ -55,9 +56,10 @@ struct Introducer: Sendable {
         return due.map { .toAnyKey(message, .none, at: $0, cluster: cluster) }
     }
 
-    /// Sends a rejected node the key-ring changes about it and its `sponsors`, to stop its retries.
+    /// The message that shows a rejected node the key-ring changes affecting it or its `sponsors`,
+    /// so that the node stops retrying.
     ///
-    /// The notice goes only to an address that the node has signed, so packets forged in its name
+    /// It is sent only to an address that the node has signed, so packets forged in the node's name
     /// cannot direct a flood elsewhere.
     mutating func rejectionNotice(
         to node: NodeID, sponsors: [NodeID], answering envelope: Envelope?, table: MemberTable,
@@ -72,10 +74,11 @@ struct Introducer: Sendable {
         return .toAnyKey(message, node, at: address, cluster: cluster)
     }
 
-    /// An introduction with a node's credentials; `nil` if there are none.
+    /// Builds an introduction message with a node's credentials; `nil` if there are none.
     ///
-    /// As space allows, it holds the newest key-ring changes about the node and its `sponsors`.
-    /// `withAdmissions` adds the end of the node's admission chain, and its alive message.
+    /// It holds as many of the newest key-ring changes about the node and its `sponsors` as fit.
+    /// `withAdmissions` adds the admissions of the node and its nearest sponsors, and the node's
+    /// alive message.
     static func message(
         about node: NodeID, sponsors: [NodeID] = [], withAdmissions: Bool = false,
         table: MemberTable, identity: Identity

@@ -3,7 +3,8 @@ import Model
 /// A peer's credentials: its admissions and key rotations, or the key-ring changes that explain why
 /// it rejects the receiver.
 ///
-/// Each is signed on its own, so it is safe to accept even if replayed, or before any challenge.
+/// Each credential has its own signature, so it is safe to accept even from a replayed packet, or
+/// from a process that has not answered a challenge.
 struct Introduction {
     let envelope: Envelope
     /// The key that has signed the packet.
@@ -24,10 +25,11 @@ struct Introduction {
             && credentials.count { $0.admission != nil } <= GossipMessage.admissionsShownMax
     }
 
-    /// The sponsors and token issuers in the sender's admission chain that were evicted or have
-    /// rotated their key.
+    /// The nodes that were evicted or have rotated their key, among the sponsors and token issuers
+    /// in the sender's chain of admissions.
     ///
-    /// Either change can void their admissions, which may be why the sender is not a member.
+    /// An eviction or rotation can void the admissions that a node signed, which may be why the
+    /// sender is not a member.
     func changedSponsors(in ring: KeyRing) -> [NodeID] {
         let sponsors = credentials.compactMap(\.admission).flatMap {
             [$0.admitter, $0.invitation.inviter]

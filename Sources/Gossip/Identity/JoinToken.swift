@@ -2,8 +2,8 @@ package import Model
 
 /// An expiring invitation: whoever holds it may join the cluster.
 ///
-/// A token has its own key pair. The joiner never sends the secret half: it signs its node key with
-/// it, and presents the public half, which the issuer has signed.
+/// A token has its own key pair, whose public key the issuer has signed. The joiner presents that
+/// public key. It uses the token's secret key to sign its own node key, and never sends the secret.
 package struct JoinToken: Hashable, Sendable {
     /// The public part of a token, which every member can verify.
     package struct Invitation: Hashable, Sendable {

@@ -68,7 +68,8 @@ struct Joiner: Sendable {
         return .ask(.toAnyKey(.joinRequest(request), .none, at: seed, cluster: token.cluster))
     }
 
-    /// Reads the reply to this node's request and drops everything else; `nil` while the join goes on.
+    /// Handles the reply to this node's join request, and drops all other packets; returns `nil`
+    /// until the join has succeeded or failed.
     mutating func receive(
         _ packet: Packet, scheme: any SignatureScheme, context: NodeContext,
         emit: (GossipEffect) -> Void

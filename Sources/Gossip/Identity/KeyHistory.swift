@@ -11,7 +11,9 @@ struct KeyHistory: Sendable {
     /// For each retired key, the nodes that it admitted.
     private var spared: [Set<NodeID>] = []
 
-    /// Applies the rotations in serial order, up to the first that the previous key did not sign.
+    /// Builds a node's key history by applying `rotations` in order to its `first` key.
+    ///
+    /// A rotation counts only if it has the next serial number and is signed by the preceding key.
     init(
         _ first: PublicKey, _ rotations: [RotationStatement], in cluster: ClusterID,
         scheme: any SignatureScheme

@@ -35,7 +35,8 @@ struct KeyRing: Sendable {
     private(set) var uses: [PublicKey: Int] = [:]
     /// The committed key-ring changes, in log order.
     private(set) var ringChanges: [KeyRingChangeCertificate] = []
-    /// For each evicted node: its eviction, and the nodes it admitted that stay members.
+    /// For each evicted node: the key-ring change that evicted it, and which of the nodes that it
+    /// admitted remain members.
     private var evictions: [NodeID: (ringChange: KeyRingChange, spared: Set<NodeID>)] = [:]
     /// Each node's key rotations, sorted by serial.
     private var rotations: [NodeID: [RotationStatement]] = [:]
@@ -90,7 +91,9 @@ struct KeyRing: Sendable {
         uses[admission.value.invitation.tokenKey, default: 0] += 1
     }
 
-    /// Adds admissions in any order, up to the first forged one; skips incomplete chains.
+    /// Adds admissions, given in any order, and stops at the first forged one.
+    ///
+    /// An admission is skipped if its sponsor or token issuer remains unknown.
     ///
     /// - Returns: The added admissions, ancestors first, and whether any was forged.
     mutating func add(contentsOf list: [Admission]) -> (added: [Admission], isForged: Bool) {
@@ -107,7 +110,7 @@ struct KeyRing: Sendable {
                 case .known, .void, .full: break
                 }
             }
-            // Retry only admissions with unknown signers, and only after progress, so that no
+            // Retry the admissions whose signers were unknown, as long as each pass adds some. No
             // signature is verified twice.
             guard added.count > before, !orphans.isEmpty else { return (added, false) }
             rest = orphans
@@ -164,7 +167,8 @@ struct KeyRing: Sendable {
         return Signers(admitter: signer, inviter: inviter)
     }
 
-    /// Whether sponsor and token issuer are in the key ring, with keys valid for this admission.
+    /// Whether the key ring contains the admission's sponsor and the issuer of its join token, and
+    /// both signed with keys that are valid for this admission.
     private func areKnown(_ signers: Signers, of admission: Admission) -> Bool {
         let node = admission.nodeKey.id
         guard let admitter = keys[admission.admitter],
@@ -183,7 +187,8 @@ struct KeyRing: Sendable {
         UInt32(clamping: (keys[node]?.all.count ?? 1) - 1)
     }
 
-    /// A key's owner, and whether the key is retired; an unknown key maps to its own ID.
+    /// The node that owns a key, and whether the key has been rotated out; for an unknown key, the
+    /// node is `key` itself.
     func keyOwner(under key: NodeID) -> (node: NodeID, isRetired: Bool) {
         let node = owners[key] ?? key
         guard let history = keys[node], history.ids.contains(key) else { return (key, false) }
@@ -254,7 +259,8 @@ struct KeyRing: Sendable {
         return former.nodes.filter { keys[$0] == nil && !isEvicted($0) }
     }
 
-    /// Whether the admission survives any eviction of its sponsor or token issuer.
+    /// Whether the admission is still valid: if its sponsor or token issuer was evicted, the
+    /// eviction must have spared the admitted node.
     private func stands(_ admission: Admission) -> Bool {
         [admission.admitter, admission.invitation.inviter].allSatisfy { node in
             evictions[node].map { $0.spared.contains(admission.nodeKey.id) } ?? true

@@ -48,7 +48,7 @@ extension PublicKey: WireCodable {
 package protocol SignatureScheme: AnyObject, Sendable {
     /// The key pair that belongs to a 32-byte seed.
     func keyPair(seed: [UInt8]) -> (publicKey: PublicKey, secret: [UInt8])
-    /// Signs a message with the secret half of a pair: `Signature.sizeBytes` bytes.
+    /// Signs a message with a secret key; the signature has `Signature.sizeBytes` bytes.
     func sign(_ message: [UInt8], secret: [UInt8]) -> [UInt8]
     /// Tells whether the owner of `key` signed the message.
     func verify(_ signature: ArraySlice<UInt8>, of message: [UInt8], by key: PublicKey) -> Bool

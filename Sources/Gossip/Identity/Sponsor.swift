@@ -57,9 +57,10 @@ struct Sponsor {
         return [.spread(admission), .welcome]
     }
 
-    /// The join reply, with the whole member list.
+    /// The messages that admit a joiner and carry the whole member list.
     ///
-    /// The first page certifies both the joiner and this node; the rest are normal list pages.
+    /// The first holds the admissions that certify the joiner and this node. The others are
+    /// ordinary pages of the member list.
     func welcome(table: MemberTable, identity: Identity) -> [Outgoing] {
         guard let ring = identity.ring else { return [] }
         let joiner = request.key.id
@@ -108,7 +109,8 @@ struct Sponsor {
         }
         guard !identity.isEvicted(issuer) else { return [.refuse(.evictedInviter)] }
         guard identity.key(of: issuer) != nil else {
-            // The issuer may have just joined, so ask other members for its admission.
+            // The join token's issuer may itself have just joined, so ask other members for the
+            // issuer's admission.
             return [.lookUp(issuer), .refuse(.unknownInviter)]
         }
         guard holdsValidToken(identity) else { return [.refuse(.badToken)] }

@@ -1,6 +1,7 @@
 import Model
 
-/// Routes events among the components that accept one process instance per node key.
+/// Routes events among the components that ensure that only one daemon process is accepted for each
+/// node key.
 extension Membership {
     // MARK: Instances of peers
 
@@ -39,15 +40,16 @@ extension Membership {
         return false
     }
 
-    /// Handles a packet from a new instance; returns whether the instance is now accepted.
+    /// Handles a packet from a peer's process that is not accepted yet; returns whether the packet
+    /// got the process accepted.
     private mutating func receiveUnproven(
         _ packet: AuthenticPacket, emit: (GossipEffect) -> Void
     ) -> Bool {
         switch packet.message {
         case .ack(let number, _, _, _)
         where packet.channel == .datagram && detector.awaitsAck(number, from: packet.sender):
-            // The ack echoes a probe's fresh nonce, so it proves that the instance runs. Its
-            // earlier packets may be replays, so they are rejected.
+            // The ack echoes a probe's fresh nonce, which proves that the sending process is
+            // running. That process's earlier packets may be replays, so they are rejected.
             return arbitrate(packet, packet.proof(above: .max, at: context.now), emit: emit)
         case .ping(let number, fingerprint, [], piggyback)
         where disseminator.isEmpty && sessions.recordGreeting(packet, table: table):
@@ -70,8 +72,11 @@ extension Membership {
         return false
     }
 
-    /// Accepts a peer's process that has proven to be running, unless the peer's original process
-    /// must first be checked for liveness; returns whether it was accepted.
+    /// Accepts a peer's new process once it has proven that it runs; returns whether it was
+    /// accepted.
+    ///
+    /// Acceptance is postponed if this node must first check whether the peer's original process is
+    /// still alive.
     private mutating func arbitrate(
         _ packet: AuthenticPacket, _ proof: PeerSession.Proof, emit: (GossipEffect) -> Void
     ) -> Bool {

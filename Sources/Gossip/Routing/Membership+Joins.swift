@@ -1,6 +1,7 @@
 import Model
 
-/// Routes joins: this node's own through its `Joiner`, and those of others through a `Sponsor`.
+/// Routes join events: to `Joiner` when this node joins, and to `Sponsor` when another node asks to
+/// join.
 extension Membership {
     // MARK: Joining
 

@@ -1,6 +1,7 @@
 import Model
 
-/// Routes key-ring changes to the components that they affect, and introductions to and from peers.
+/// Passes key-ring changes to the affected components, and exchanges introductions (proofs of
+/// membership) with peers.
 extension Membership {
     /// How many members a key-ring change is relayed to; anti-entropy and the lock reach the rest.
     private static let changeFanout = 6

@@ -101,8 +101,8 @@ extension Membership {
         case .challenge, .challengeAnswer, .instanceQuestion, .instanceAnswer, .joinReply,
             .joinRefused,
             .joinRequest, .introduction:
-            // These kinds were handled before this point, are late join replies, or belong to
-            // unauthenticated peers.
+            // Unexpected here: these messages are handled at an earlier stage, or are valid only
+            // during a join or from an unauthenticated peer.
             emit(.dropped(reason: "out of place"))
         }
     }

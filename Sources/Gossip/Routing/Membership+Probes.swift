@@ -47,7 +47,8 @@ extension Membership {
         }
     }
 
-    /// Looks for missing members: contacts seeds, and a dead member's last and earlier addresses.
+    /// Tries to reach missing members, by contacting the seed addresses and one dead member's
+    /// current and former addresses.
     mutating func reconnect(emit: (GossipEffect) -> Void) {
         let introductions = introducer.contactSeeds(
             isLeaving: local.isLeaving, table: table, identity: identity)

@@ -128,7 +128,8 @@ extension Membership {
 
     // MARK: This node's own statements
 
-    /// Acts on a statement about this node; returns `false` when it is forged.
+    /// Acts on an alive, leave or suspect message about this node; returns `false` if the message
+    /// is forged.
     private mutating func perform(
         _ verdict: LocalMember.Verdict, emit: (GossipEffect) -> Void
     ) -> Bool {

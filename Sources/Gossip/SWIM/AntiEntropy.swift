@@ -10,14 +10,16 @@ struct AntiEntropy: Sendable {
     private var divergedSince: Instant?
     /// How many member-list exchanges were triggered since the fingerprints began to differ.
     private var repairCount = 0
-    /// Member-list exchanges skipped in a row; starts at the maximum, so that the first one runs.
+    /// How many member-list exchanges in a row were skipped; it starts at the maximum, so that the
+    /// first exchange is not skipped.
     private var skippedCount = GossipConfiguration.exchangesSparedMax
     /// Rate-limits lookups of nodes that a member mentioned without their admission.
     private var lookupLimit: RateLimit
     /// When the next unknown sender may be looked up.
     private var nextSenderLookup: Instant = .zero
 
-    /// How many times the wait between exchanges can double while fingerprints differ.
+    /// How many times the backoff between member-list exchanges can double while the lists still
+    /// differ.
     private static let doublingsMax = 3
     /// The least time between two lookups of unknown senders.
     private static let senderLookupInterval: Duration = .milliseconds(50)
@@ -73,12 +75,12 @@ struct AntiEntropy: Sendable {
         repairCount = 0
     }
 
-    /// Records a mismatching member-list fingerprint; returns whether to exchange lists with
-    /// `sender`.
+    /// Records that a peer's member-list fingerprint differs from this node's; returns whether to
+    /// exchange lists with `sender`.
     ///
-    /// An exchange is due once all fingerprints have differed for one probe interval, or four while
-    /// rumours are spreading. Each exchange doubles that wait, since under churn the lists never
-    /// agree.
+    /// An exchange is due once no received fingerprint has matched for one probe interval, or for
+    /// four intervals while rumours are spreading. Each exchange doubles that wait, since under
+    /// churn the lists never agree.
     mutating func memberListsDiffered(
         from sender: NodeID, isGossiping: Bool, table: MemberTable, context: NodeContext
     ) -> Bool {
@@ -112,9 +114,9 @@ struct AntiEntropy: Sendable {
         return true
     }
 
-    /// The mean time between exchanges.
+    /// The mean time between exchanges of member lists.
     ///
-    /// It grows with the member list, former members included, so that the cost per node stays
+    /// It grows with the number of current and former members, so that the cost per node stays
     /// constant.
     private static func interval(table: MemberTable, context: NodeContext) -> Duration {
         let scale = max(1, Double(table.count) / Double(GossipConfiguration.smallMembersMax))

@@ -64,7 +64,8 @@ struct Disseminator: Sendable {
         _ alive: AliveStatement, leave: LeaveStatement?, isNewMember: Bool, context: NodeContext
     ) {
         if let leave {
-            // Don't gossip a leave message of a member that was unknown; anti-entropy spreads it.
+            // If this node had never heard of the member, don't gossip its leave message;
+            // anti-entropy spreads it.
             if !isNewMember { spread(.leave(leave), context: context) }
             return
         }
@@ -86,7 +87,8 @@ struct Disseminator: Sendable {
         joiners.welcome(joiner, until: Disseminator.sponsorshipEnd(context), at: context.now)
     }
 
-    /// Drops the rumours queued by merging the sponsor's member list; they need no gossip.
+    /// After joining, discards the rumours that were queued while merging the sponsor's member
+    /// list, since they need no gossip.
     mutating func didJoin(at now: Instant) {
         queue = RumourQueue()
         joiners = RecentJoiners()
@@ -96,14 +98,17 @@ struct Disseminator: Sendable {
     /// Moves overdue gossip to `now`, so that the wait at startup does not count as a stall.
     mutating func resume(at now: Instant) { nextGossip = max(nextGossip, now) }
 
-    /// Delays due gossip until `pause` after the last round; probes and acks still carry rumours.
+    /// Postpones the next gossip packets until `pause` has passed since the previous ones.
+    ///
+    /// Pings and acks still carry rumours meanwhile.
     mutating func pace(_ pause: Duration, at now: Instant) {
         if nextGossip <= now { nextGossip = max(nextGossip, lastGossip + pause) }
     }
 
     // MARK: Output
 
-    /// The rumours for a probe or ack, and the piggyback payload if there is room for it.
+    /// The rumours to attach to a ping or ack, and this node's piggyback payload, which is empty if
+    /// it does not fit beside them.
     mutating func load(
         for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
         context: NodeContext
@@ -175,7 +180,7 @@ struct Disseminator: Sendable {
         return messages
     }
 
-    /// Sends this node's recent joiners what has happened since their last update, if that is due.
+    /// Sends due membership rumours to the nodes that recently joined through this node.
     mutating func updateJoiners(at now: Instant) -> [Outgoing] {
         guard let due = joiners.due, due <= now else { return [] }
         return joiners.takeNews(at: now).flatMap { joiner, rumours in
@@ -196,7 +201,8 @@ struct Disseminator: Sendable {
         let targets = table.drawOthers(
             fanout, using: &context.random, skippedMax: GossipConfiguration.recentJoinersMax
         ) { joiners.hasSponsor($0, at: now) }
-        // With no targets, sponsors keep every peer up to date, so drop the queued rumours.
+        // If no member was drawn, all live peers are recent joiners that their sponsors keep up to
+        // date, so drop the queued rumours.
         if targets.isEmpty { queue = RumourQueue() }
         return targets
     }

@@ -8,7 +8,8 @@ struct LocalMember: Sendable {
     enum Verdict {
         case ignore
         case forged
-        /// Announce an incarnation above the given one; check the address, if any, for a duplicate.
+        /// Announce this node with an incarnation above the given one. If there is an address,
+        /// check whether a duplicate process runs there.
         case override(UInt64, duplicateAt: PeerAddress?)
         /// Announce a higher incarnation than the suspected one.
         case refute(UInt64)
@@ -131,8 +132,9 @@ struct LocalMember: Sendable {
         guard other.boot != alive.boot else {
             return .override(other.incarnation, duplicateAt: nil)
         }
-        // The signer is an earlier process of this node whose stored state was lost, or a running
-        // duplicate. Rate-limit overrides, since a duplicate would override this node in turn.
+        // Another process signed with this node's key: an earlier one whose stored state was lost,
+        // or a running duplicate. Rate-limit refutations, since a duplicate would refute each one
+        // in turn.
         guard admitsRefutation(at: now, emit: emit) else { return .ignore }
         return .override(other.incarnation, duplicateAt: other.address)
     }

@@ -25,7 +25,8 @@ struct Member: Sendable {
         return current.admits(at: now)
     }
 
-    /// Keeps the former entry's rate limit, and its `stateSince` if the state is the same.
+    /// Copies the rate limit from this member's previous table entry, and also `stateSince` if the
+    /// state has not changed.
     mutating func inherit(from former: Member) {
         aliveMessageLimit = former.aliveMessageLimit
         if former.state == state { stateSince = former.stateSince }
@@ -45,10 +46,11 @@ struct Member: Sendable {
         return accusations[node] ?? accusations.statements.first
     }
 
-    /// The accusation to send to the member, so that it refutes it (Lifeguard §IV.C, buddy system).
+    /// The accusation to send to this member, to prompt a refutation (Lifeguard §IV.C, buddy
+    /// system).
     ///
-    /// `nil` while only a few nodes suspect the member. Its acks satisfy those nodes, whereas a
-    /// refutation is gossiped to every node and written to every disk.
+    /// It is `nil` while only a few nodes suspect the member: acks are enough to clear their
+    /// suspicion, whereas a refutation is gossiped to every node and written to every disk.
     func accusationToRefute(for node: NodeID) -> SuspectStatement? {
         guard suspicion?.needsRefutation == true else { return evidenceOfDeath(for: node) }
         return accusations[node] ?? accusations.statements.first
@@ -66,11 +68,12 @@ struct Member: Sendable {
     /// Whether the member's leave message overrides its alive message.
     var hasLeft: Bool { leave.map { $0.incarnation >= incarnation } ?? false }
 
-    /// A hash of the member's own statements, equal on nodes that have the same ones.
+    /// A hash of this member's alive and leave messages; equal on all nodes that have received
+    /// them.
     ///
     /// Local judgements, such as suspicion, are not included.
     var fingerprint: UInt64 {
-        // Evicted members are left out: nodes may have different last messages from them.
+        // Ignore evicted members, since nodes may disagree on an evicted member's last message.
         guard state != .evicted else { return 0 }
         var mixer = SeededGenerator(
             seed: alive.subject.value.high ^ alive.subject.value.low &* 0x9E37_79B9_7F4A_7C15)

@@ -2,10 +2,11 @@ import Model
 
 /// Turns this node's member list, or a part of it, into rumours that fit stream frames.
 enum MemberListPages {
-    /// The member list: all admissions, ring changes, alive messages, and an accusation per death.
+    /// The full member list, split into pages: all admissions, key-ring changes and alive messages,
+    /// and one accusation for each dead member.
     ///
-    /// No page depends on a later one. Members that have left come last, each with all its
-    /// statements on one page (`Docs/Internals/Decisions/0038`).
+    /// No page depends on a later one. Members that have left come last, each with all its signed
+    /// messages on one page (`Docs/Internals/Decisions/0038`).
     static func all(
         beginningWith first: [Admission] = [], table: MemberTable, identity: Identity
     ) -> [[Rumour]] {
@@ -60,7 +61,8 @@ enum MemberListPages {
         return pages
     }
 
-    /// The members that have left, except those in a remaining member's admission chain.
+    /// The members that have left, except those whose admission is needed to verify a remaining
+    /// member's admission.
     private static func departed(
         among admitted: [(node: NodeID, admission: Admission)], table: MemberTable
     ) -> Set<NodeID> {

@@ -74,10 +74,10 @@ struct MemberTable: Sendable {
 
     // MARK: Random members
 
-    /// Draws up to `count` other members that are alive or suspect, and not `isSkipped`.
+    /// Picks up to `count` random other members that are alive or suspect, and not `isSkipped`.
     ///
-    /// `isSkipped` may hold for at most `skippedMax` members. In a large cluster it samples instead
-    /// of scanning, unless most samples would miss.
+    /// `isSkipped` may be true for at most `skippedMax` members. A large table is sampled instead
+    /// of scanned, unless most samples would hit ineligible members.
     func drawOthers(
         _ count: Int, using random: inout SeededGenerator, skippedMax: Int = 0,
         isSkipped: (NodeID) -> Bool = { _ in false }

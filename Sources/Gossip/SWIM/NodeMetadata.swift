@@ -23,7 +23,8 @@ package struct NodeMetadata: Hashable, Sendable {
     /// The node's abilities and problems; `nil` before `FeatureLevel.release3`.
     package var report: NodeReport?
 
-    /// The largest encoding, in bytes: it must fit a datagram beside signatures.
+    /// The maximum size of encoded metadata, in bytes; it must fit in one datagram together with
+    /// the signatures.
     package static let sizeBytesMax = 512
     /// The longest name and the longest version, in bytes.
     package static let nameSizeBytesMax = 64
@@ -32,7 +33,8 @@ package struct NodeMetadata: Hashable, Sendable {
     /// The longest label, in bytes.
     package static let labelSizeBytesMax = 256
 
-    /// Whether peers can decode this; a node with oversized metadata would be invisible.
+    /// Whether this metadata is small enough for peers to decode; if not, they would never see the
+    /// node.
     package var isWithinBounds: Bool { (try? NodeMetadata(decoding: encoded)) != nil }
 
     /// The node's release: `version`, corrected for 0.2.0, which reports itself as 0.1.0.

@@ -39,17 +39,17 @@ struct RecentJoiners: Sendable {
         lastEnd = max(lastEnd, end)
     }
 
-    /// Records a joiner that this node admitted and sent its member list to.
+    /// Records that this node has admitted a joiner and sent it the member list.
     mutating func welcome(_ node: NodeID, until end: Instant, at now: Instant) {
         came(node, until: end, at: now)
         sponsored[node] = ends[node] == nil ? nil : news.count
     }
 
-    /// Buffers a rumour for the joiners that this node sponsors; if full, leaves it to other
-    /// members.
+    /// Buffers a rumour for the joiners that this node sponsors; if the buffer is full, other
+    /// members must spread the rumour.
     ///
-    /// For batching, each rumour postpones the send to `instant`, but not past the first rumour's
-    /// `end`.
+    /// For batching, each call postpones the send to `instant`, but not past the `end` given with
+    /// the batch's first rumour.
     mutating func keep(_ rumour: Rumour, tellAt instant: Instant, atLatest end: Instant) {
         guard !sponsored.isEmpty, news.count < GossipConfiguration.newsForJoinersMax else { return }
         news.append(rumour)
@@ -57,7 +57,8 @@ struct RecentJoiners: Sendable {
         due = min(instant, latest)
     }
 
-    /// Removes and returns each joiner's unsent rumours, and forgets joiners no longer recent.
+    /// Returns the unsent rumours for each joiner and clears them; also stops tracking nodes that
+    /// no longer count as recent joiners.
     mutating func takeNews(at now: Instant) -> [(joiner: NodeID, news: ArraySlice<Rumour>)] {
         due = nil
         let told = sponsored.filter { $0.value < news.count }.sorted { $0.key < $1.key }

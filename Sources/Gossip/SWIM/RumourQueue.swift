@@ -15,7 +15,8 @@ struct RumourQueue: Sendable {
         var sequence: UInt64
     }
 
-    /// A queue slot; stale once its topic's entry has a different sequence number.
+    /// A rumour's position in the queue; ignored once the rumour stored for `topic` has a different
+    /// sequence number.
     private struct Place: Sendable {
         var topic: Rumour.Topic
         var sequence: UInt64
@@ -36,7 +37,7 @@ struct RumourQueue: Sendable {
 
     /// Adds a rumour, replacing any older one on the same topic.
     ///
-    /// A full queue drops its most often sent rumour, the oldest first.
+    /// A full queue drops the rumour that was sent most often; in a tie, the oldest.
     mutating func insert(_ rumour: Rumour) { insert(together: [rumour]) }
 
     /// Adds rumours on one topic that are sent together or not at all.
@@ -54,7 +55,8 @@ struct RumourQueue: Sendable {
         append(Place(topic: topic, sequence: lastSequence), line: 0)
     }
 
-    /// Returns the rumours that fit, counts each as sent, and removes those sent often enough.
+    /// Returns the rumours that fit in `sizeBytesMax` and counts one send for each; a rumour leaves
+    /// the queue after `tellingsMax` sends.
     mutating func take(sizeBytesMax: Int, tellingsMax: Int) -> [Rumour] {
         guard !waiting.isEmpty else { return [] }
         var taken: [Rumour] = []

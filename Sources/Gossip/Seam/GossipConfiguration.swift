@@ -14,10 +14,11 @@ package struct GossipConfiguration: Hashable, Sendable {
     ///
     /// Allow a few round trips, but leave indirect probes half of `probeInterval`.
     package var probeTimeout: Duration
-    /// How often queued rumours are gossiped, apart from piggybacking on probes.
+    /// The interval between packets that carry only rumours, as opposed to probes that piggyback
+    /// them.
     ///
-    /// It ranges from 10 ms to `probeInterval`. Rumours that were never sent wait an eighth as
-    /// long.
+    /// It ranges from 10 ms to `probeInterval`. A rumour's first send waits only an eighth of the
+    /// interval.
     package var rumourInterval: Duration
     /// How often a node exchanges its member list with a random member; 1 s…10 min.
     ///
@@ -30,8 +31,8 @@ package struct GossipConfiguration: Hashable, Sendable {
     package var reconnectInterval: Duration
     /// How long a joiner waits for each seed; allow for a TCP connect and several round trips.
     package var joinTimeout: Duration
-    /// How long a node's known process instance has to reply before one at another address replaces
-    /// it.
+    /// How long a peer's known process has to prove that it is alive, before a new process with the
+    /// same key at another address replaces it.
     ///
     /// Allow several round trips, but no more: a node that restarts at a new address waits this
     /// long.
@@ -58,7 +59,8 @@ package struct GossipConfiguration: Hashable, Sendable {
     package var retransmitFactor = 4.0
     /// The minimum number of sends per rumour; one lost packet matters more in a small cluster.
     package var retransmitMin = 8
-    /// How many members help with a probe that was not answered (k of SWIM §3.1).
+    /// How many members are asked to ping a node that did not answer a direct probe (k of SWIM
+    /// §3.1).
     package var indirectCount = 3
     /// How many members receive rumours in each gossip round.
     package var rumourFanout = 3

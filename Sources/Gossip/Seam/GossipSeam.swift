@@ -62,7 +62,7 @@ package enum GossipEffect: Sendable {
     case left
     /// This node has applied a key-ring change that was new to it.
     indirect case ringChanged(KeyRingChange)
-    /// This node's key is rotated to this one; the old key is invalid.
+    /// This node has rotated to the given key; its old key is invalid.
     case keyRotated(PublicKey)
     /// Another process has rotated this node's key and taken over its identity, so this one has
     /// stopped sending and receiving.

@@ -11,7 +11,8 @@ struct NodeMap<Value: Sendable>: Sendable {
         var value: Value
     }
 
-    /// One shard while the map is small, then one per value of an ID's first byte.
+    /// The entries, in a single shard while the map is small, and otherwise sharded by the first
+    /// byte of the node ID.
     private var shards: [[Entry]] = [[]]
     private(set) var count = 0
 

@@ -37,7 +37,8 @@ struct DatagramCipher: Sendable {
         }
     }
 
-    /// Decrypts a member's payload; `nil` unless it was encrypted between these two keys.
+    /// Decrypts a member's payload; `nil` unless it was encrypted with the secret that `other` and
+    /// `own` share.
     mutating func decrypt(_ envelope: Envelope, of other: PublicKey, for own: NodeKey) -> [UInt8]? {
         let nonce = DatagramCipher.nonce(envelope.sender, envelope.boot, envelope.counter)
         return sharedKey(own, other).flatMap {

@@ -21,7 +21,7 @@ struct AuthenticPacket {
     var source: PeerAddress { raw.source }
     var channel: Channel { raw.channel }
 
-    /// Makes a proof from this packet that its process instance is running.
+    /// Turns this packet into proof that the sending process is running.
     ///
     /// Earlier packets with counters up to `floor` are then rejected as replays.
     func proof(above floor: UInt64, at now: Instant) -> PeerSession.Proof {
@@ -38,7 +38,7 @@ enum Outgoing {
     /// For a reply, `source` is the request's source address. Nothing is sent if the member is
     /// evicted, or while `Membership.isSilent`.
     case toMember(GossipMessage, NodeID, via: Channel, source: PeerAddress? = nil)
-    /// Send to this address, where the receiver must have the member's key.
+    /// Send the message to this address; only a receiver with the given member's key can accept it.
     case toAddress(GossipMessage, NodeID, at: PeerAddress, via: Channel)
     /// Send by stream without checking the peer's key; signed for this receiver and cluster.
     case toAnyKey(GossipMessage, NodeID, at: PeerAddress, cluster: ClusterID)

@@ -106,7 +106,8 @@ struct PacketAuthenticator: Sendable {
                 counter: envelope.counter, message: message))
     }
 
-    /// Reads a join request that a member has forwarded because this node has issued its token.
+    /// Reads a join request that another member forwarded here because this node issued the
+    /// joiner's token.
     mutating func forwardedJoinRequest(
         _ bytes: [UInt8], identity: Identity, at now: Instant, emit: (GossipEffect) -> Void
     ) -> GossipMessage.JoinRequest? {
@@ -137,7 +138,8 @@ struct PacketAuthenticator: Sendable {
         return unauthenticatedLimit.admits(at: now) ? .foreignJoinRequest(request) : .drop("busy")
     }
 
-    /// Drops an evicted node's packet; a join request passes, so that it is refused with a reason.
+    /// Drops a packet from an evicted node, but lets a join request through so that the node is
+    /// told why it is refused.
     private mutating func evicted(
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
@@ -182,7 +184,8 @@ struct PacketAuthenticator: Sendable {
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
         guard unauthenticatedLimit.admits(at: now) else { return .drop("busy") }
-        // Also accept a signature without a receiver ID: a member does not know its seed's ID.
+        // Also accept a signature without a receiver ID: the sender may know this node only as a
+        // seed address.
         guard let key = GossipMessage.claimedKey(in: envelope.payload),
             [identity.id, NodeID.none].contains(where: {
                 Envelope.isGenuine(

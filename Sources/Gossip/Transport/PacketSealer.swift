@@ -68,7 +68,7 @@ struct PacketSealer: Sendable {
             to: receiver, via: channel)
     }
 
-    /// The plaintext of a packet; `nil` when a datagram was not encrypted between these two keys.
+    /// A packet's plaintext; `nil` for a datagram that `sender` did not encrypt for `key`.
     mutating func plaintext(
         of envelope: Envelope, via channel: Channel, from sender: PublicKey, to key: NodeKey
     ) -> ArraySlice<UInt8>? {

@@ -34,7 +34,8 @@ struct PeerSession: Sendable {
     /// A process instance that was accepted and later replaced.
     struct Former: Hashable, Sendable {
         var boot: BootID
-        /// The replaced process's address, if known; it may return there after its successor ends.
+        /// The replaced process's address, if known; the process may reappear at that address after
+        /// its replacement exits.
         var address: PeerAddress?
     }
 
@@ -46,14 +47,17 @@ struct PeerSession: Sendable {
     var lastHeard: Instant?
     /// When the current process instance was accepted; answers to earlier challenges are void.
     var settledAt: Instant = .zero
-    /// The address from which the accepted instance answered its challenge, if by datagram.
+    /// The source address of the challenge reply from the peer's accepted process; `nil` if the
+    /// reply did not arrive as a datagram.
     var source: PeerAddress?
-    /// When the accepted instance last answered a liveness check triggered by a new instance.
+    /// When the peer's accepted process last proved that it is alive, after another process
+    /// appeared with the same key.
     var vouchedAt: Instant?
     /// Former boot IDs, the latest last.
     private(set) var retired: [Former] = []
     private(set) var pending: [Pending] = []
-    /// The one ping that was acked without a challenge, before any instance was accepted.
+    /// Identifies the only ping that was acknowledged without a challenge, before any process of
+    /// the peer was accepted.
     private var greeting: (boot: BootID, counter: UInt64)?
     private var formerLimit: RateLimit?
     private var memberListLimit: RateLimit?
@@ -66,8 +70,9 @@ struct PeerSession: Sendable {
     static let memberListsPerSecondMax = 4
     /// The most admission lookups per second that are answered for one member.
     ///
-    /// An honest member sends fewer: at most `GossipConfiguration.questionsPerSecondMax`, plus the
-    /// same number again about unknown senders.
+    /// An honest member stays below this. It sends at most
+    /// `GossipConfiguration.questionsPerSecondMax` lookups of unknown senders, and at most as many
+    /// other lookups.
     static let questionsPerSecondMax = 64
     /// The most unproven boot IDs tracked; the least recently challenged is dropped first.
     static let pendingMax = 4
@@ -89,7 +94,8 @@ struct PeerSession: Sendable {
         if let greeting, greeting == (boot, counter) { return false }
         if boot == self.boot { return window(channel).accepts(counter) }
         guard isRetired(boot) else { return true }
-        // Only a datagram can reinstate a former process, so save the rate limit for datagrams.
+        // Only a datagram can get a replaced process accepted again, so don't spend the rate limit
+        // on stream frames.
         guard channel == .datagram else { return false }
         return PeerSession.admits(&formerLimit, PeerSession.formerPerSecondMax, at: now)
     }
@@ -136,7 +142,7 @@ struct PeerSession: Sendable {
         }
     }
 
-    /// Accepts a proven process instance in place of the current one.
+    /// Accepts a peer's process that has proven to be running, in place of the current one.
     ///
     /// If it is a former instance, those that came after it become unproven again.
     ///
@@ -190,7 +196,8 @@ struct PeerSession: Sendable {
         vouchedAt = now
     }
 
-    /// Adds a peer's unproven process instance; a full list drops the least recently challenged.
+    /// Records a peer's process that has yet to answer a challenge; if the list is full, drops the
+    /// process that was challenged longest ago.
     mutating func expect(_ boot: BootID, at now: Instant) {
         guard !pending.contains(where: { $0.boot == boot }) else { return }
         if pending.count >= PeerSession.pendingMax,

@@ -35,7 +35,8 @@ struct PeerSessions: Sendable {
     /// The peers last heard from directly, the latest first.
     private(set) var recentlyHeard: [NodeID] = []
 
-    /// The maximum length of `recentlyHeard`: a few times the helper count of an indirect probe.
+    /// The maximum length of `recentlyHeard`: a few times the number of members that relay an
+    /// indirect probe.
     private static let recentlyHeardMax = 16
     /// The size of a challenge: its kind, its nonce and a boot ID.
     private static let challengeSizeBytes = 17
@@ -49,8 +50,8 @@ struct PeerSessions: Sendable {
     /// The peers that have a session, sorted.
     var peers: [NodeID] { sessions.keys.sorted() }
 
-    /// Whether `table` lacks the boot ID that the peer has proven, as when the peer has restarted
-    /// or is duplicated.
+    /// Whether the member table lacks the peer's authenticated boot ID, for example because the
+    /// peer has restarted or runs twice.
     func isOutdated(_ node: NodeID, in table: MemberTable) -> Bool {
         guard let boot = sessions[node]?.boot else { return table.state(of: node) == nil }
         return table.boot(of: node) != boot
@@ -174,12 +175,14 @@ struct PeerSessions: Sendable {
         return held
     }
 
-    /// Stores a new process's challenge reply during the liveness check of the known process.
+    /// Saves the challenge reply of a peer's new process while this node checks whether the peer's
+    /// old process is alive.
     mutating func keep(_ proof: PeerSession.Proof, of boot: BootID, _ node: NodeID) {
         sessions[node, default: PeerSession()].prove(boot, proof)
     }
 
-    /// Records that the original instance still runs, and forgets the unproven instances.
+    /// Records that a peer's original process still runs, and forgets the peer's other processes
+    /// that await acceptance.
     mutating func confirm(_ packet: AuthenticPacket, at now: Instant) {
         sessions[packet.sender]?.take(packet.counter, via: packet.channel)
         heard(from: packet.sender, at: now)
@@ -214,13 +217,15 @@ struct PeerSessions: Sendable {
         return (outgoing, sessions[packet.sender]?.hold(packet.raw, of: packet.boot) == true)
     }
 
-    /// Whether the packet's instance may be challenged again; if so, it counts as challenged.
+    /// Whether the process that sent `packet` may be challenged again; if so, records the challenge
+    /// as sent.
     mutating func isChallengeDue(for packet: AuthenticPacket, at now: Instant) -> Bool {
         sessions[packet.sender, default: PeerSession()]
             .asks(packet.boot, via: packet.channel, at: now)
     }
 
-    /// Challenges a peer's replaced process, within the rate limit for replaced processes.
+    /// Sends a challenge to a peer's daemon process that a newer process has replaced; `nil` if
+    /// rate-limited.
     mutating func challengeRetired(
         _ boot: BootID, of node: NodeID, at address: PeerAddress, key: NodeKey, context: NodeContext
     ) -> Outgoing? {

@@ -12,9 +12,9 @@ enum GossipMessage: Sendable {
     /// A ping on behalf of `origin`, whose direct ping failed; reply through the sender.
     case indirectPing(number: UInt64, origin: NodeID, [Rumour])
     /// Answers an indirect ping with an `ack` packet that is signed and encrypted for `origin`. The
-    /// helper forwards it, and can neither forge nor change it.
+    /// member that relays the packet can neither forge nor change it.
     case indirectAck(number: UInt64, origin: NodeID, packet: [UInt8])
-    /// A helper's report that its indirect ping got no reply either (Lifeguard §IV.A).
+    /// Reports that a ping sent on the receiver's behalf got no reply (Lifeguard §IV.A).
     case nack(number: UInt64)
     /// Membership updates that spread by gossip.
     case rumours([Rumour])
@@ -83,7 +83,8 @@ enum GossipMessage: Sendable {
         case passedOn = 19
         case introduction = 20
 
-        /// Whether this kind is accepted from an unknown key; its payload starts with that key.
+        /// Whether this kind of message is accepted from a sender whose key is unknown; the payload
+        /// then starts with that key.
         var isUnauthenticated: Bool {
             switch self {
             case .joinRequest, .joinReply, .joinRefused, .introduction: true
@@ -103,7 +104,8 @@ enum GossipMessage: Sendable {
     /// The most admissions in an introduction, about 340 bytes each: the node's own, and its
     /// nearest sponsors'.
     static let admissionsShownMax = 48
-    /// The largest forwarded ack, in bytes; it fits a datagram inside an `indirectAck`.
+    /// The maximum size of a forwarded ack, in bytes; the `indirectAck` that wraps it must fit in a
+    /// datagram.
     static let forwardedSizeBytesMax = 512
     /// The largest forwarded join request, in bytes: signatures, keys, numbers and the largest
     /// metadata.
@@ -114,7 +116,8 @@ enum GossipMessage: Sendable {
         payload.first == Kind.introduction.rawValue
     }
 
-    /// The key that an unauthenticated peer's message claims; `nil` for other kinds of message.
+    /// The sender's public key as stated in a join request or introduction, not yet verified; `nil`
+    /// for other messages.
     static func claimedKey(in payload: ArraySlice<UInt8>) -> PublicKey? {
         guard let first = payload.first, Kind(rawValue: first)?.isUnauthenticated == true,
             payload.count > PublicKey.sizeBytes

@@ -4,7 +4,8 @@ import Model
 struct AliveStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64
-    /// The boot ID of the announcing process; two live ones mean that the node is duplicated.
+    /// The boot ID of the announcing process; if two processes of one node are alive, one is a
+    /// duplicate.
     var boot: BootID
     var address: PeerAddress
     /// The metadata's original bytes, so that any version can verify the signature.
@@ -27,9 +28,10 @@ struct AliveStatement: Hashable, Sendable {
         writer.blob(metadata)
     }
 
-    /// Whether this statement replaces another about the same member.
+    /// Whether this alive message supersedes `other`, which is about the same member.
     ///
-    /// The order is total, so all nodes pick the same one even among a duplicate's statements.
+    /// The order is total, so all nodes pick the same message even if two processes sign with one
+    /// key.
     func isNewer(than other: AliveStatement) -> Bool {
         (incarnation, boot) > (other.incarnation, other.boot)
     }
@@ -51,7 +53,9 @@ struct LeaveStatement: Hashable, Sendable {
     }
 }
 
-/// An accuser's signed report that a member failed a probe; alone it only triggers a probe.
+/// An accuser's signed report that a member failed a probe.
+///
+/// A single report only makes its receiver probe that member.
 struct SuspectStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64

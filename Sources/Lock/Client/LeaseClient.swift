@@ -36,7 +36,8 @@ struct LeaseClient: Sendable {
     /// The requests to the leader, which `LockNode` sends and retries.
     var requests: RequestQueue
     private(set) var renewals = RenewalTracker()
-    /// The session and the end of its lease; `nil` when nothing lease-bound may run.
+    /// This node's session and the end of its lease; `nil` while tasks that need a lease may not
+    /// run.
     private(set) var session: LockSession?
     /// Whether another machine has this node's identity; if so, the lease is left to expire.
     private(set) var isHalted = false
@@ -104,7 +105,8 @@ struct LeaseClient: Sendable {
     /// Stops renewing, and opens no further session.
     mutating func halt() { isHalted = true }
 
-    /// Forgets the last session, unknown to the lock's new generation; queued requests are kept.
+    /// Forgets this node's previous session, since the lock's new generation has no record of it;
+    /// queued requests are kept.
     mutating func enterNewGeneration() { lastSession = nil }
 
     /// Returns, once, the row that records this machine's ID on a disk that has no session yet.
@@ -217,8 +219,9 @@ struct LeaseClient: Sendable {
 
     /// Shortens the lease to end within `limit.length` from now, and notifies the guard.
     ///
-    /// Returns whether the lease now ends earlier; the caller must then renew. Ignores a length
-    /// below the configured one, and a session restored from disk, which another process may hold.
+    /// Returns whether the lease now ends earlier; the caller must then renew. Does nothing if the
+    /// length is below the configured lease length, or if the session was restored from disk, since
+    /// another process may hold that session.
     mutating func adopt(
         _ limit: LeaseLimit, writes: inout LockWriteQueue, at now: Instant,
         emit: (LockEffect) -> Void
@@ -352,8 +355,8 @@ struct LeaseClient: Sendable {
 
     /// Stores the session on disk.
     ///
-    /// Only shortening a lease waits for this write; otherwise a lost write just ends the lease
-    /// early.
+    /// The node waits for this write only when it shortens a lease. Losing any other write just
+    /// makes the lease end early.
     private mutating func store(
         _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {

@@ -55,9 +55,9 @@ struct RenewalTracker: Sendable {
         if forgettingUnanswered { unanswered = [:] }
     }
 
-    /// Brings the next renewal forward to `time`.
+    /// Reschedules the next lease renewal for `time`, unless it is already due earlier.
     ///
-    /// If that time has passed, the renewal is not batched.
+    /// If `time` has passed, the renewal is urgent and is not batched.
     mutating func advance(to time: Instant, at now: Instant) {
         guard time < due ?? .distantFuture else { return }
         isUrgent = time <= now
@@ -82,7 +82,8 @@ struct RenewalTracker: Sendable {
 
     /// Records that a lease renewal is being sent.
     ///
-    /// If unanswered at the request timeout, it is retried unbatched: the leader may have changed.
+    /// If it times out, the leader may have changed, so the retry asks for an immediate answer
+    /// instead of a batched one.
     mutating func begin(
         to recipient: NodeID?, batchDelay: Duration, timeout: Duration, interval: Duration,
         at now: Instant
@@ -109,7 +110,8 @@ struct RenewalTracker: Sendable {
         return true
     }
 
-    /// Records an answer; returns its renewal, or `nil` if that is not outstanding.
+    /// Marks lease renewal `number` as answered and returns it; `nil` if it was not awaiting an
+    /// answer.
     mutating func finish(_ number: UInt64) -> Sent? {
         guard let sent = unanswered.removeValue(forKey: number) else { return nil }
         if number == lastNumber {

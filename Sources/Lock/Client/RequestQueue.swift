@@ -96,7 +96,8 @@ struct RequestQueue: Sendable {
         return (previous.request, previous.resendAt <= now)
     }
 
-    /// Returns the request in flight if it may follow one more redirect.
+    /// Counts a redirect and returns the in-flight request to resend; `nil` if there is none, or it
+    /// has reached the redirect limit.
     mutating func followRedirect() -> LockRequest? {
         guard let current = inFlight, current.redirects < Self.redirectsMax else { return nil }
         inFlight?.redirects += 1
@@ -111,8 +112,9 @@ struct RequestQueue: Sendable {
 
     /// Matches a reply to the request in flight, and completes that request.
     ///
-    /// An empty reply postpones a key-ring change, so that the operations queued behind it run
-    /// first. A late copy of the change may still be applied, which is harmless: it is idempotent.
+    /// A reply without results postpones a request for a key-ring change, so that the operations
+    /// queued behind it run first. A delayed duplicate of that request may still be applied, which
+    /// is harmless, since the change is idempotent.
     ///
     /// - Returns: The answers in order, none if the request was postponed, or `nil` if the reply
     ///   does not match.

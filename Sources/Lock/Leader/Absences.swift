@@ -11,7 +11,9 @@ struct Absences: Sendable {
         var length: Duration
     }
 
-    /// A period in which claims wait for an absent node; its start may be in the future.
+    /// A period in which claims wait for an absent node.
+    ///
+    /// It may start in the future, if an old lease of the node has yet to expire.
     struct Absence: Hashable, Sendable {
         var start: Instant
         /// The node's last session; a new session ends the absence.
@@ -22,15 +24,17 @@ struct Absences: Sendable {
     static let countMax = 40
     /// The longest absence that is announced; equals the longest patience that a task may have.
     static let lengthMax = TaskSpec.patienceMax
-    /// How often unchanged absences are announced again, as a multiple of `requestTimeout`.
+    /// How often the leader repeats an unchanged list of absent nodes, as a multiple of
+    /// `requestTimeout`.
     private static let pause = 5
     /// Announced absences expire after this many request timeouts unless repeated.
     private static let validity = 16
 
     private let requestTimeout: Duration
-    /// The current absence of each node whose claims wait for it, without those that start later.
+    /// The absences that have already started, for each absent node with waiting claims.
     private(set) var begun: [NodeID: Absence] = [:]
-    /// All absences that the leader knows, including those that start in the future.
+    /// The absence of each node that has waiting claims, including absences that only start to
+    /// count in the future, once an old lease has expired.
     private var known: [NodeID: Absence] = [:]
     private var updatedAt = Instant.zero
     private var announcedAt = Instant.zero
@@ -63,15 +67,15 @@ struct Absences: Sendable {
         for count in counts { begun[count.node] = Absence(start: now - count.length) }
     }
 
-    /// Drops the announced absences if no leader has repeated them in time.
+    /// Forgets the leader's list of absent nodes if no leader has announced it again in time.
     mutating func expire(at now: Instant) {
         if !begun.isEmpty, now - updatedAt > requestTimeout * Self.validity { reset() }
     }
 
-    /// Computes each node's absence.
+    /// Computes when the absence of each node with waiting claims starts.
     ///
-    /// If a duplicate has replaced the node's session, the absence starts one lease later, since
-    /// the old lease may still be valid.
+    /// If a duplicate has replaced the node's session, the absence starts one lease length later,
+    /// since the old lease may still be valid.
     private func absences(in table: LockTable, at now: Instant) -> [NodeID: Absence] {
         guard !table.isRecovering || table.mutation.isOn(.dropsWhileRecovering) else { return [:] }
         let present = Set(table.sessions.values.map(\.node))

@@ -28,7 +28,8 @@ struct Leadership: Sendable {
 
     mutating func scheduleUpkeep(after now: Instant) { upkeepDue = now + Self.upkeepInterval }
 
-    /// Requests a signed commit watermark if the commit index has passed the `known` one.
+    /// Asks for a new commit watermark to be signed, if the log is committed beyond the watermark
+    /// `known`.
     mutating func signWatermark(
         of log: ReplicatedLog, above known: CommitWatermark?, at now: Instant,
         emit: (LockEffect) -> Void
@@ -41,10 +42,10 @@ struct Leadership: Sendable {
 
     mutating func didAnnounceGeneration(at now: Instant) { announcedAt = now }
 
-    /// Whether to announce the generation again.
+    /// Whether the leader should announce its generation again.
     ///
-    /// It is repeated once per lease, so that members of other generations get it despite lost
-    /// messages.
+    /// It does so once per lease length, so that members of other generations find out even if
+    /// messages are lost.
     func isAnnouncementDue(leaseLength: Duration, at now: Instant) -> Bool {
         now - announcedAt >= leaseLength
     }

@@ -21,7 +21,8 @@ struct LeaseService: Sendable {
         let channel: Channel
     }
 
-    /// Whether a lease renewal is granted, decided once a majority has confirmed the leader.
+    /// The leader's decision on a lease renewal, made once a majority has confirmed that it still
+    /// leads.
     struct Verdict: Sendable {
         let renewal: Renewal
         let isGranted: Bool
@@ -86,7 +87,7 @@ struct LeaseService: Sendable {
     private var lengthChangedAt: Instant?
     /// How often the lease length has changed under this leader.
     private var lengthChangeCount: UInt64 = 0
-    /// When the holders of longer leases were last asked to shorten them.
+    /// When the leader last asked nodes to shorten leases that exceed the current lease length.
     private var limitsRequestedAt: Instant?
     private var lastContext: UInt64 = 0
     private var lastOwnSequence: UInt64 = 0
@@ -108,7 +109,8 @@ struct LeaseService: Sendable {
     /// Defers a request to replace a session until earlier leaders' log entries are committed.
     mutating func hold(_ request: LockRequest) { heldOpenings[request.client] = request }
 
-    /// Returns the held requests, sorted by client, once all earlier leaders' entries are committed.
+    /// Returns the deferred requests to open a session, sorted by node, once all earlier leaders'
+    /// entries are committed.
     mutating func releaseOpenings(engine: RaftEngine) -> [LockRequest] {
         guard engine.hasCommittedInTerm, !heldOpenings.isEmpty else { return [] }
         defer { heldOpenings = [:] }
@@ -122,7 +124,8 @@ struct LeaseService: Sendable {
         return proposal(of: request, own: nil, log: log, at: now)
     }
 
-    /// Returns the event that proposes the leader's own operation, unless one of its kind is pending.
+    /// Returns the Raft event that proposes an operation on the leader's own behalf; `nil` if an
+    /// operation of that kind is already pending.
     mutating func proposeOwn(
         _ operation: LockOperation, log: ReplicatedLog, at now: Instant
     ) -> RaftEvent? {
@@ -141,7 +144,8 @@ struct LeaseService: Sendable {
 
     /// Forgets a proposal that the Raft engine has dropped.
     ///
-    /// The client retries it, or the leader does at its next upkeep.
+    /// The requesting node retries it or, if the proposal was the leader's own, the leader's
+    /// periodic work does.
     mutating func proposalDropped(_ context: UInt64) {
         guard let proposal = proposals.removeValue(forKey: context) else { return }
         replaced[proposal.requester] = nil
@@ -188,8 +192,8 @@ struct LeaseService: Sendable {
     mutating func readConfirmed(_ context: UInt64, table: LockTable, at now: Instant) -> Verdict? {
         guard let renewal = reads.removeValue(forKey: context) else { return nil }
         let mutation = configuration.mutation
-        // Don't renew a session whose replacement is proposed: that proposal already records when
-        // the old lease ends.
+        // Don't renew a session once the operation that replaces it has been proposed: the proposal
+        // has already fixed when the old lease ends.
         if replaced.values.contains(renewal.session), !mutation.isOn(.renewsReplaced) { return nil }
         let isExpiring = isExpiring(renewal.session) && !mutation.isOn(.renewsExpiring)
         let isEvicted =
@@ -253,7 +257,8 @@ struct LeaseService: Sendable {
 
     /// Whether the session may expire earlier once `node` has acknowledged a shorter lease.
     ///
-    /// Not if the node has claims on another machine: the expiry also covers that machine's lease.
+    /// It may not if the node has claims that were made on another machine, because that machine
+    /// may still rely on the longer lease.
     private func mayShorten(_ session: SessionID, of node: NodeID, in table: LockTable) -> Bool {
         table.isCurrent(session, of: node)
             && (table.waiting[node] == nil || configuration.mutation.isOn(.shortensForCopies))
@@ -310,7 +315,8 @@ struct LeaseService: Sendable {
 
     // MARK: Queries
 
-    /// When all leases from before a forced quorum have expired; `nil` unless the lock awaits that.
+    /// The time by which all leases from before a forced quorum will have expired; `nil` if the
+    /// lock is not recovering from a forced quorum.
     func recoveryEnd(of table: LockTable) -> Instant? {
         table.isRecovering ? since + LockConfiguration.leaderLease(table.longestLease) : nil
     }
@@ -365,8 +371,8 @@ struct LeaseService: Sendable {
 
     /// How long, in nanoseconds, some process may still trust the lease of a replaced session.
     ///
-    /// It is zero for the leader's own session, which this daemon holds, unless a duplicate on
-    /// another machine opened it.
+    /// It is zero if this leader's node opened the session on this machine, since this daemon is
+    /// then the holder.
     private func remainingLease(
         of session: SessionID, in table: LockTable, at now: Instant
     ) -> UInt64 {

@@ -5,7 +5,8 @@ import Model
 /// Only the leader knows these times, so it announces them to all members. They are only displayed,
 /// and no decision depends on them.
 struct LockCountdowns: Sendable {
-    /// The remaining recovery and lease times that the leader sends to the members.
+    /// The leader's message to members that says how much longer the lock's recovery and the leases
+    /// of unreachable holders last.
     struct Announcement: Hashable, Sendable {
         /// An unreachable node that holds tasks, and the time until its lease expires.
         struct Lease: Hashable, Sendable {
@@ -21,7 +22,8 @@ struct LockCountdowns: Sendable {
 
     /// The most leases in one announcement, so that it fits a datagram.
     static let leasesMax = 40
-    /// How often changed and unchanged countdowns are announced, as multiples of `requestTimeout`.
+    /// The intervals between the leader's announcements of countdowns, in multiples of
+    /// `requestTimeout`, depending on whether the countdowns have changed.
     private static let pauses = (changed: 2, unchanged: 5)
     /// Announced countdowns expire after this many request timeouts unless repeated.
     private static let validity = 16
@@ -64,7 +66,8 @@ struct LockCountdowns: Sendable {
         updatedAt = now
     }
 
-    /// Drops a finished recovery countdown, and all countdowns that no leader has repeated.
+    /// Drops the recovery countdown once it reaches zero, and all countdowns if no leader has
+    /// announced them again in time.
     mutating func expire(at now: Instant) {
         guard recoveryEnd != nil || !leaseEnds.isEmpty else { return }
         let isStale = now - updatedAt > requestTimeout * Self.validity

@@ -5,11 +5,12 @@ import Raft
 enum RequestAdmission: Sendable {
     /// The request is invalid, or older than one that was applied.
     case drop
-    /// The request was applied and its answer was lost. The results are committed, so it does not
-    /// matter whether this node still leads.
+    /// Resend the results of an applied request whose answer was lost. They are committed, so this
+    /// node need not still be the leader.
     case repeatAnswer([LockResult])
-    /// Defer the request: it replaces a session that this leader's table may not show yet, so the
-    /// remaining lease is unknown.
+    /// Defer a request that replaces a session until this leader has committed an entry in its
+    /// term. Before that, its table may lack the old session, whose remaining lease would be
+    /// unknown.
     case hold
     /// The request evicts these voters. They must give up their votes first, as leaving nodes do, or
     /// the lock could lose its majority. The client is told to ask again later.
@@ -37,7 +38,7 @@ extension LockResult {
     /// How long the client should wait before it asks again for a task that another session holds.
     func retryDelay(in table: LockTable, leases: LeaseService?, at now: Instant) -> Duration {
         guard case .held(_, _, let session) = self else { return .zero }
-        // The claim is kept for an absent node, with no known end, so retry after one lease.
+        // A waiting claim has no session and so no expiry time; retry after one lease length.
         guard table.sessions[session] != nil else { return table.leaseLength }
         return max((leases?.expiry(of: session, in: table) ?? .distantFuture) - now, .zero)
     }

@@ -1,7 +1,8 @@
 import Model
 import Raft
 
-/// The leader's view of who should vote: it tracks departures and unresponsive nodes for `VoterChoice`.
+/// The leader's record of departing and unresponsive nodes, from which `VoterChoice` picks the
+/// voters.
 struct VoterManager: Sendable {
     /// A node's request to leave expires after this many request timeouts unless repeated.
     private static let leavingRequests = 10
@@ -12,7 +13,8 @@ struct VoterManager: Sendable {
     private let configuration: LockConfiguration
     /// When this leadership began.
     private let since: Instant
-    /// The nodes that are about to leave, and when each entry expires unless it is repeated.
+    /// The nodes that have asked to leave, each with the time at which its request expires unless
+    /// repeated.
     private var leaving: [NodeID: Instant] = [:]
     /// When each voter or learner last sent a Raft message.
     private var lastHeard: [NodeID: Instant] = [:]

@@ -31,7 +31,8 @@ struct CollectionBacklog: Sendable {
 
     /// The next `collect` operation to propose.
     ///
-    /// Once the backlog is empty, it asks again for any dots that were dropped when it was full.
+    /// If the backlog overflowed and is now empty, emits `askForCollected` to recover the dropped
+    /// dots.
     mutating func nextOperation(
         recorded: BirthIntervals, emit: (LockEffect) -> Void
     ) -> LockOperation? {

@@ -47,9 +47,10 @@ struct LockWriteQueue: Sendable {
     /// Schedules a retry after a failed write.
     mutating func didFail(at now: Instant) { retryDue = retryDue ?? now + Self.retryInterval }
 
-    /// Retries all pending writes as one ordered batch, if that is due.
+    /// Retries all pending disk writes as one ordered batch, once the retry delay is over.
     ///
-    /// Messages that depend on them wait until it succeeds. Other voters are not blocked.
+    /// Messages that depend on these writes wait until the batch succeeds. Other voters are not
+    /// blocked.
     mutating func retryIfDue(at now: Instant, emit: (LockEffect) -> Void) {
         guard let due = retryDue, due <= now else { return }
         retryDue = nil

@@ -34,7 +34,7 @@ struct ReplicatedLog: Sendable {
     private(set) var isPermanentNonVoter: Bool
     /// Whether `PermanentNonVoterRow` is still to be written.
     private var needsNonVoterRow: Bool
-    /// Whether this node still has to start the log as its only voter.
+    /// Whether this node has yet to create a new cluster's Raft log, with itself as the only voter.
     private(set) var needsBootstrap: Bool
     /// The local time at which the lock clock showed `table.clock`.
     private var clockSample: Instant
@@ -76,7 +76,8 @@ struct ReplicatedLog: Sendable {
 
     // MARK: Start
 
-    /// Records a lost log on disk, once, so that the node does not vote after a restart either.
+    /// Persists, once, that this node has lost its Raft log, so that it stays a non-voter after a
+    /// restart.
     mutating func recordLostLog(writes: inout LockWriteQueue, emit: (LockEffect) -> Void) {
         guard needsNonVoterRow else { return }
         needsNonVoterRow = false
@@ -91,7 +92,7 @@ struct ReplicatedLog: Sendable {
         return .bootstrap(voters: [engine.id])
     }
 
-    /// The rows that the bootstrap will write; empty if none is pending.
+    /// The database rows that start a new cluster's Raft log; empty if no bootstrap is pending.
     var bootstrapRows: [DurableWrite] {
         guard needsBootstrap else { return [] }
         let members = RaftMembers(voters: [engine.id])
@@ -119,9 +120,9 @@ struct ReplicatedLog: Sendable {
         return true
     }
 
-    /// Returns the next effect to perform.
+    /// Returns the next queued Raft effect to perform.
     ///
-    /// A replica that has stopped drops the remaining ones.
+    /// If this replica has stopped, the queued effects are dropped.
     mutating func nextEffect() -> RaftEffect? {
         guard let index = nextEffectIndex, index < effects.count, !isUnreadable else {
             effects.removeAll(keepingCapacity: true)
@@ -159,8 +160,8 @@ struct ReplicatedLog: Sendable {
         }
         appliedSizeBytes += bytes.count
         let opening = payload.request.operations.compactMap { operation -> SessionID? in
-            // Omit sessions from earlier terms: an earlier leader may have granted them a longer
-            // lease than this leader would assume.
+            // Count a session as newly opened only if its entry is from the current term: an
+            // earlier leader may have granted a longer lease than this leader would assume.
             guard case .openSession(let session, _, _, _) = operation, term == engine.term else {
                 return nil
             }
@@ -229,10 +230,11 @@ struct ReplicatedLog: Sendable {
     /// The lock's epoch, raised by each forced quorum.
     var generation: UInt32 { table.generation }
 
-    /// Resets the table on entering a later generation.
+    /// Resets the lock table on entering a later generation.
     ///
-    /// `join` or `start` replaces the engine afterwards. A permanent non-voter regains its vote
-    /// only if `isForcedHere`, since it may have voted in any other generation.
+    /// Call `join` or `start` afterwards to replace the Raft engine. A permanent non-voter regains
+    /// its vote only in a generation that it forced itself (`isForcedHere`), since it may already
+    /// have voted in any other.
     mutating func enter(generation: UInt32, isForcedHere: Bool) {
         invariant(
             generation > table.generation, "generation \(generation) follows \(table.generation)")

@@ -1,10 +1,10 @@
 import Model
 
-/// Decides what to do with a message of another generation of the lock.
+/// Decides what to do with a message from another generation of the lock.
 ///
-/// Messages carry their generation, unless it is the first. A node rejects earlier generations.
-/// While in contact with a quorum, it accepts a later generation only from that generation's
-/// leader.
+/// Every message states its generation, except in generation 1. A node rejects messages from
+/// earlier generations. While in contact with a quorum, it accepts a later generation only from
+/// that generation's leader.
 struct GenerationGate: Sendable {
     enum Action: Sendable {
         case deliver
@@ -13,17 +13,19 @@ struct GenerationGate: Sendable {
         case redirect
         /// Switch this node to the message's generation, then deliver the message.
         case follow
-        /// Two generations are live and this node is in the older: end its session, and switch.
+        /// A newer generation is running alongside this node's own: end this node's session and
+        /// enter the newer generation.
         case yield
     }
 
     /// The largest accepted jump in generation number.
     ///
-    /// It is far more than a node could fall behind by missing forced quorums.
+    /// Each forced quorum raises the generation, but no node could miss nearly this many.
     static let stepMax: UInt32 = 1 << 20
     /// The largest jump in generation number that one forced quorum causes, plus a margin.
     private static let usualStepMax: UInt32 = 1 << 13
-    /// For this long after a generation change, a further jump above `usualStepMax` is refused.
+    /// For how long after a generation change the node refuses to advance by more than
+    /// `usualStepMax` generations at once.
     private static let largeStepInterval: Duration = .seconds(60)
     /// The minimum time between two reports of a competing live generation.
     private static let reportInterval: Duration = .seconds(60)
@@ -40,9 +42,9 @@ struct GenerationGate: Sendable {
 
     /// Decides how to handle a lock message that was sent in `generation`.
     ///
-    /// This node does not reveal a generation that it forced until that is on disk (`isUnwritten`).
-    /// During the startup rollback check, it defers later generations so its leader can reply
-    /// first.
+    /// While a generation that this node forced is not yet on disk (`isUnwritten`), the node does
+    /// not reveal it. During the startup check for disk rollback, the node postpones entering a
+    /// later generation, so that its current leader can reply first.
     mutating func admit(
         _ message: LockMessage, of generation: UInt32, from sender: NodeID, view: QuorumView,
         isUnwritten: Bool, isPolling: Bool, at now: Instant, emit: (LockEffect) -> Void
@@ -65,7 +67,8 @@ struct GenerationGate: Sendable {
         return .drop
     }
 
-    /// Returns the later generation deferred at startup, unless the current one still has a quorum.
+    /// Returns the later generation that this node postponed entering at startup; `nil` if its
+    /// current generation still has a quorum.
     mutating func takeDeferred(
         view: QuorumView, isUnwritten: Bool
     ) -> (generation: UInt32, sender: NodeID)? {
@@ -83,8 +86,8 @@ struct GenerationGate: Sendable {
 
     /// Whether the rate limit allows a jump of `step` generations now.
     ///
-    /// Using up the generation numbers would prevent recovery; the limit makes that attack take
-    /// days.
+    /// An attacker who exhausted the generation numbers would prevent any further forced quorum.
+    /// With the limit, that takes days.
     private func isCredible(step: UInt32, at now: Instant) -> Bool {
         guard step <= Self.stepMax else { return false }
         guard let followedAt else { return true }
@@ -93,10 +96,12 @@ struct GenerationGate: Sendable {
         return now - followedAt >= pause
     }
 
-    /// Handles a second live lock, which arises if operators force a quorum in two partitions.
+    /// Handles a competing generation of the lock, which arises if operators force a quorum in two
+    /// partitions.
     ///
-    /// If both generations were forced, the later one wins. A node in the original generation 1
-    /// never switches, or one malicious member could end it by claiming to lead a later one.
+    /// If both generations were forced, the later one wins. A node in the original generation (1)
+    /// never switches. Otherwise one malicious member could end that generation by claiming to lead
+    /// a later one.
     private mutating func meetOtherLock(
         _ generation: UInt32, leader: NodeID, view: QuorumView, at now: Instant,
         emit: (LockEffect) -> Void

@@ -77,7 +77,9 @@ package struct LockRecovery: Sendable {
     /// The birth dots of collected tasks, as intervals.
     package var collected: [(first: BirthDot, last: UInt64)] = []
 
-    /// The latest generation in the known tokens, or 0; any above `highest` is ignored as forged.
+    /// The highest generation among the known fencing tokens, or 0 if there are none.
+    ///
+    /// A generation above `highest` is ignored as forged.
     func generation(upTo highest: UInt32) -> UInt32 {
         let tokens = attempts.map(\.token) + closes.compactMap(\.token)
         return tokens.map(\.generation).filter { $0 <= highest }.max() ?? 0
@@ -155,7 +157,8 @@ extension LockTable {
         return sessions[attempt.session]?.machine ?? .unknown
     }
 
-    /// Ends the recovery once the lost generation's leases are over, and frees their claims.
+    /// Ends the recovery from a forced quorum once the previous generation's leases have expired,
+    /// and frees the claims held under those leases.
     mutating func endRecovery(notice: (Notice) -> Void) -> LockResult {
         guard isRecovering else { return .done }
         isRecovering = false

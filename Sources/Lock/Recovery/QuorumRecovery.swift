@@ -5,7 +5,8 @@ import Raft
 enum LockRecoveryObjection: UInt8, Sendable, CaseIterable {
     /// The member is in contact with a majority of the voters.
     case inTouch = 1
-    /// The member has priority: it is forcing a quorum itself, or has a longer log.
+    /// The answering member should force the quorum instead of the asker: it is already doing so,
+    /// or has a longer log.
     case first = 2
 }
 
@@ -35,13 +36,14 @@ struct QuorumRecovery: Sendable {
         var due: Instant
     }
 
-    /// How many times the recovery poll asks a member that does not answer.
+    /// How many times a silent member is asked for its consent to force a quorum.
     static let roundsMax = 4
     /// The time after which a voter with no leader and no Raft traffic counts as lost.
     ///
     /// Such a voter has lost its log, or runs on a copied disk.
     static let idleVoterTimeout: Duration = .seconds(60)
-    /// How long a voter's "no leader" answer is valid, in rounds of asking every voter.
+    /// For how many polling rounds, each of which asks every voter once, a voter's "no leader"
+    /// answer stays valid.
     ///
     /// Two rounds tolerate one lost answer. After that, the voter may have found a leader.
     private static let idleVoterRounds = 2
@@ -50,8 +52,10 @@ struct QuorumRecovery: Sendable {
     private var poll: Poll?
     /// A forced generation that is not on disk yet.
     private var unwritten: (generation: ForcedGeneration, ticket: LockTicket)?
-    /// The voters that report no leader, with the times of their first and last such report in a
-    /// row; empty while this node is in contact with a quorum.
+    /// For each voter that keeps reporting that it has no leader, the times of its first and latest
+    /// report.
+    ///
+    /// Empty while this node is in contact with a quorum.
     private var idleVoters: [NodeID: (since: Instant, last: Instant)] = [:]
 
     init(configuration: LockConfiguration) { self.configuration = configuration }
@@ -70,7 +74,8 @@ struct QuorumRecovery: Sendable {
         return true
     }
 
-    /// Forces the generation if all reachable members have consented, or asks again when it is time.
+    /// Forces the new quorum if all reachable members have consented; otherwise periodically asks
+    /// the remaining members again.
     mutating func advance(
         view: QuorumView, log: ReplicatedLog, using random: inout SeededGenerator, at now: Instant,
         emit: (LockEffect) -> Void
@@ -91,7 +96,9 @@ struct QuorumRecovery: Sendable {
         return .ask(.wouldRecover(current.number, logEnd: view.logEnd), awaited)
     }
 
-    /// Handles a member's answer to the recovery poll; on consent, returns `true`: call `advance`.
+    /// Handles a member's answer to this node's request to force a quorum.
+    ///
+    /// Returns `true` if the member consents; the caller must then call `advance`.
     mutating func receiveAnswer(
         to number: UInt64, _ objection: LockRecoveryObjection?, from sender: NodeID,
         emit: (LockEffect) -> Void
@@ -105,7 +112,8 @@ struct QuorumRecovery: Sendable {
         return objection == nil
     }
 
-    /// Aborts the recovery poll, or a forced generation that is not announced yet.
+    /// Aborts this node's attempt to force a quorum, at any point before the new generation is
+    /// announced.
     mutating func abort(because reason: RecoveryRefusal, emit: (LockEffect) -> Void) {
         guard poll != nil || unwritten != nil else { return }
         poll = nil
@@ -128,7 +136,8 @@ struct QuorumRecovery: Sendable {
 
     // MARK: Another node's poll
 
-    /// Answers another node's recovery poll; by consenting, this node aborts its own recovery.
+    /// Answers another node's request for consent to force a quorum; if this node consents, it
+    /// aborts its own attempt to force one.
     mutating func answerPoll(
         of sender: NodeID, logEnd end: RaftLogEnd, view: QuorumView,
         ownRefusal: RecoveryRefusal?, emit: (LockEffect) -> Void
@@ -172,8 +181,8 @@ struct QuorumRecovery: Sendable {
 
     /// Why this node may not force a quorum, judged without polling other members.
     ///
-    /// Only the surviving voter with the smallest ID may force one or, if no voter survives, the
-    /// member with the smallest ID.
+    /// Only the surviving voter with the smallest ID may do so. If no voter survives, only the
+    /// member with the smallest ID may.
     func refusal(
         view: QuorumView, isPermanentNonVoter: Bool, isBehind: Bool, at now: Instant
     ) -> RecoveryRefusal? {
@@ -185,11 +194,12 @@ struct QuorumRecovery: Sendable {
         let present = voters.filter { voter in
             let since = idleSince(voter, voterCount: voters.count, at: now)
             let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
-            // Discount idle voters only if this node is an up-to-date voter: other nodes get no
-            // Raft messages, so they cannot tell that a voter is silent.
+            // Count an idle voter as lost only if this node is itself an up-to-date voter. Other
+            // nodes get no Raft messages, so they cannot tell that a voter is silent.
             return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
         }
-        // Refuse while a majority is reachable, unless this voter has lost committed entries.
+        // Refuse to force a quorum while a majority of voters is reachable, unless this node is a
+        // voter that has lost committed entries.
         guard present.count <= voters.count / 2 || isVoter && isBehind else {
             return .voters(inReach: present.count, of: voters.count)
         }
@@ -221,7 +231,8 @@ struct QuorumRecovery: Sendable {
                 configuration: configuration))
     }
 
-    /// Since when a voter has known no leader, if its last answer is recent.
+    /// The time since which a voter has reported having no leader; `nil` unless its latest report
+    /// is recent.
     ///
     /// The voters are asked in turn, one per request timeout.
     private func idleSince(_ voter: NodeID, voterCount: Int, at now: Instant) -> Instant? {

@@ -24,10 +24,11 @@ enum CopiedDisk {
         return soleVoter(in: log) != node
     }
 
-    /// Whether the only voter starts on another machine.
+    /// Whether this node is the cluster's only voter, and its disk was last used on a different
+    /// machine.
     ///
-    /// It keeps its vote, since no node could replace it. It first waits for one lease, in case the
-    /// original machine is only paused.
+    /// The node keeps its vote, since no other could replace it. It first waits for one lease
+    /// length, in case the original machine is only paused.
     static func isMovedSoleVoter(
         _ image: DurableImage, _ log: RaftImage, of node: NodeID, on machine: MachineID
     ) -> Bool {

@@ -24,7 +24,8 @@ struct RollbackGuard: Sendable {
     private enum Phase: Sendable {
         /// The node polls members for commit watermarks, and neither campaigns nor votes.
         case polling(until: Instant, asked: Set<NodeID>, reason: PollReason)
-        /// The poll is over, but it is not yet certain whether this disk has lost entries.
+        /// The startup poll of other members is over, but it is not yet certain whether this disk
+        /// has lost log entries.
         case verifying
         case settled
     }
@@ -32,9 +33,11 @@ struct RollbackGuard: Sendable {
     private enum PollReason: Sendable {
         /// The disk may have been rolled back since the node last voted.
         case restart
-        /// A restart of the only voter; the poll ends early if the first member list has no peer.
+        /// The only voter has restarted. It stops polling for a disk rollback early if its first
+        /// member list shows no other node.
         case soleVoterRestart
-        /// The key is new and has never voted, but the disk comes from another machine.
+        /// This node's disk comes from another machine, although its key is new and has never
+        /// voted.
         case movedDisk
     }
 
@@ -63,7 +66,8 @@ struct RollbackGuard: Sendable {
     /// candidates with shorter logs from being elected.
     private var unproven: [NodeID: CommitWatermark] = [:]
 
-    /// Restores the watermark and starts the poll.
+    /// Restores the commit watermark from disk, and starts polling other members to detect a disk
+    /// rollback.
     ///
     /// A node with a new key, or one that bootstraps the cluster, cannot have lost Raft state. All
     /// others poll, even non-voters: their disk may date from before they became voters.
@@ -107,26 +111,29 @@ struct RollbackGuard: Sendable {
         return new
     }
 
-    /// Ends the poll if its time is up, and returns whether it did.
+    /// Ends the startup poll of other members for signs of a disk rollback, if the poll has timed
+    /// out; returns whether it ended.
     mutating func endPollIfDue(at now: Instant) -> Bool {
         guard case .polling(let until, _, let reason) = phase, until <= now else { return false }
         phase = reason == .movedDisk ? .settled : .verifying
         return true
     }
 
-    /// Ends, when due, the period after startup in which non-voters' commit watermarks count.
+    /// Ends the startup grace period if it has expired, so that non-voters' commit watermarks no
+    /// longer restrict elections.
     mutating func endGraceIfDue(view: QuorumView, at now: Instant, emit: (LockEffect) -> Void) {
         guard let until = grace?.until, until <= now else { return }
         grace = nil
         verifyLog(view: view, emit: emit)
-        // Keep unknown signers' watermarks only if no other voter is known: they may be new voters.
+        // Discard the commit watermarks signed by non-voters, unless this node knows no other
+        // voter, in which case the signers may be new voters.
         if !view.knowsNoOtherVoter { unproven = [:] }
     }
 
     /// Emits `logBehind` once it is certain that this voter's disk has lost entries.
     ///
-    /// The node first waits for a lease renewal, which shows whether it is still a voter. After a
-    /// whole lease without a leader, it assumes that it is.
+    /// The node first waits for a lease renewal, which shows whether it is still a voter. After one
+    /// lease length without a leader, the node assumes that it still votes.
     mutating func verifyLog(view: QuorumView, emit: (LockEffect) -> Void) {
         guard case .verifying = phase else { return }
         // A node that does not vote is not expected to have the log.
@@ -207,7 +214,8 @@ struct RollbackGuard: Sendable {
             // candidate's; otherwise Raft's own check suffices.
             return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
         case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
-            // The node may have learned during its campaign that its log lacks entries.
+            // Check again before counting a vote: since requesting votes, this node may have
+            // learned that its log lacks entries.
             return mayLead(own) ? .deliver : .drop
         case .timeoutNow: return mayLead(own) && !isPolling ? .deliver : .drop
         default: return .deliver
@@ -242,10 +250,10 @@ struct RollbackGuard: Sendable {
         return end.index < highest.index
     }
 
-    /// Whether a peer has reported a longer log than `end` since startup.
+    /// Whether, since startup, a peer has reported a log that extends beyond position `end`.
     ///
-    /// This holds even once a leader is known, since it may fail before sending the missing
-    /// entries.
+    /// The report still counts after a leader is elected, since that leader may fail before sending
+    /// the missing entries.
     func isOutdone(_ end: RaftLogEnd) -> Bool {
         guard let furthest = grace?.furthestLogEnd, !mutation.isOn(.leadsBehind) else {
             return false
@@ -256,10 +264,11 @@ struct RollbackGuard: Sendable {
     /// The nodes whose signed commit watermarks arrived via another member; kept only at startup.
     var relayedSigners: Set<NodeID> { grace?.relayedSigners ?? [] }
 
-    /// The reachable members that seem to have led since this node's log was written, sorted.
+    /// The reachable members that seem to have been leader after the end of this node's log,
+    /// sorted.
     ///
-    /// They are asked who leads now. The evidence is a signed watermark relayed by a second member,
-    /// which one malicious member cannot fake.
+    /// This node asks them who leads now. Each signed a commit watermark that a second member
+    /// relayed, which a single malicious member cannot fake.
     func laterLeaders(view: QuorumView) -> [NodeID] {
         relayedSigners.filter { signer in
             view.members.isReachable(signer) && !view.voters.contains(signer)

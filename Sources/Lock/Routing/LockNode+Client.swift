@@ -1,7 +1,7 @@
 import Model
 import Raft
 
-/// Carries the requests and renewals of `LeaseClient`, and this node's departure, to the leader.
+/// Sends the leader this node's lock requests, lease renewals and notice of departure.
 extension LockNode {
     // MARK: Requests
 

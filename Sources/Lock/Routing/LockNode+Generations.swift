@@ -17,9 +17,9 @@ extension LockNode {
         }
     }
 
-    /// Starts a forced generation that is durable.
+    /// Starts the generation that this node forced, now that it is on disk.
     ///
-    /// This node leads once it has elected itself.
+    /// This node becomes leader once it has elected itself.
     mutating func start(_ forced: ForcedGeneration, at now: Instant, emit: (LockEffect) -> Void) {
         log.start(forced, seed: random.next(), at: now)
         tracker.announceVoters(log.engine.members, emit: emit)
@@ -44,7 +44,8 @@ extension LockNode {
 
     // MARK: Following a generation
 
-    /// Returns whether to handle a message; first enters its generation if necessary.
+    /// Returns whether to handle a lock message; if necessary, first switches this node to the
+    /// message's generation.
     mutating func admit(
         _ message: LockMessage, of generation: UInt32, from sender: NodeID, at now: Instant,
         emit: (LockEffect) -> Void

@@ -69,7 +69,9 @@ extension LockNode {
         raft(.readIndex(context: context, within: delay), at: now, emit: emit)
     }
 
-    /// Answers a confirmed renewal, and sends the node any watermark or key-ring change it lacks.
+    /// Answers a lease renewal once a majority has confirmed this leader.
+    ///
+    /// Also sends the renewing node any commit watermark or key-ring change that it lacks.
     mutating func answerRenewal(_ context: UInt64, at now: Instant, emit: (LockEffect) -> Void) {
         guard let verdict = leadership?.leases.readConfirmed(context, table: log.table, at: now)
         else { return }

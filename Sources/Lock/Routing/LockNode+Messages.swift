@@ -30,13 +30,15 @@ extension LockNode {
         emit(.send(message.encoded, to: peer, via: channel))
     }
 
-    /// Redirects a node to the leader, and probes the leader in case the node failed to reach it.
+    /// Redirects `node` to the leader, and probes the leader, since `node` may have asked here
+    /// because the leader is down.
     mutating func redirect(_ node: NodeID, at now: Instant, emit: (LockEffect) -> Void) {
         raft(.doubtLeader, at: now, emit: emit)
         send(.redirect(leader: leader), to: node, via: incoming?.channel ?? .stream, emit: emit)
     }
 
-    /// Whether to accept a message: a reply counts only if this process asked its sender.
+    /// Whether to accept a message; a reply is accepted only from a node to which this process sent
+    /// a request.
     private func isSolicited(_ message: LockMessage, from sender: NodeID) -> Bool {
         if configuration.mutation.isOn(.believesAnybody) { return true }
         switch message {

@@ -50,7 +50,8 @@ extension LockNode {
         }
     }
 
-    /// Updates the absences on the leader, and announces them to the members when due.
+    /// On the leader, updates how long each node with waiting claims has been absent, and
+    /// periodically announces this to the members.
     mutating func countAbsences(at now: Instant, emit: (LockEffect) -> Void) {
         guard isLeader else { return }
         let (isNew, counts) = absences.lead(log.table, at: now)

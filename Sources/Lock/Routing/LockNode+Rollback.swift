@@ -11,7 +11,8 @@ extension LockNode {
         for node in nodes {
             let isVoter = voters.contains(node)
             send(.askWatermark, to: node, via: isVoter ? .stream : .datagram, emit: emit)
-            // Also send this node's log end: the voter may have polled while this node was down.
+            // Also send this node's last log position, which the voter may have asked for while
+            // this node was down.
             if isVoter { sendLogEnd(to: node, emit: emit) }
         }
     }
@@ -24,9 +25,9 @@ extension LockNode {
         rollback.endGraceIfDue(view: view, at: now, emit: emit)
     }
 
-    /// Sends this leader's new watermark to the other voters.
+    /// Sends this leader's new commit watermark to the other voters.
     ///
-    /// Other members get it when they renew.
+    /// Non-voters receive it when they renew their leases.
     mutating func watermarkSigned(_ watermark: CommitWatermark, emit: (LockEffect) -> Void) {
         rollback.accept(watermark, view: view, writes: &writes, emit: emit)
         for voter in log.engine.members.voters where voter != id {
@@ -40,9 +41,10 @@ extension LockNode {
         send(.watermark(watermark), to: node, via: channel, emit: emit)
     }
 
-    /// Sends this node's log end to a peer, if this node may campaign.
+    /// Sends this node's last log position to a peer, if this node may run for leader.
     ///
-    /// Entries not yet on disk count too: the peer may have acknowledged them before it restarted.
+    /// The position includes entries that are not on disk yet, since the peer may have acknowledged
+    /// them before restarting.
     func sendLogEnd(to node: NodeID, via channel: Channel = .stream, emit: (LockEffect) -> Void) {
         guard log.engine.mayCampaign, !isSuspended else { return }
         send(.logEnd(log.engine.logEnd), to: node, via: channel, emit: emit)

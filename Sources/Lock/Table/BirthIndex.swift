@@ -19,7 +19,7 @@ struct BirthIndex: Hashable, Sendable {
         if tasks.updateValue(task, forKey: next) != nil { isExact = false }
     }
 
-    /// The tasks with these birth dots; falls back to `search` if the index is inexact.
+    /// The tasks with these birth dots; calls `search` instead if two tasks ever shared a dot.
     func tasks(of dots: Set<BirthDot>, orSearch search: () -> [TaskID]) -> [TaskID] {
         isExact ? dots.compactMap { tasks[$0] } : search()
     }

@@ -2,8 +2,8 @@ import Model
 
 /// An operation on the lock table; each log entry holds a batch of them.
 enum LockOperation: Hashable, Sendable {
-    /// Open a session that replaces the node's last one, `after`, even if that is live. Claims made
-    /// on the same machine are released, except those in `keeping`.
+    /// Open a session that replaces the node's previous session (`after`), even if that has not
+    /// expired. The node's claims from the same machine are released, except those in `keeping`.
     case openSession(
         SessionID, keeping: [ContainerID], after: SessionID?, on: MachineID = .unknown)
     /// End a session whose lease was not renewed.
@@ -38,7 +38,8 @@ enum LockResult: Hashable, Sendable {
     /// The session is open and keeps these claims; `elsewhere` counts the claims that wait for
     /// another machine with this node's identity.
     case opened(kept: [ContainerID], leaseLength: Duration, elsewhere: UInt32 = 0)
-    /// The request named the wrong previous session; carries the right one, if any.
+    /// The `openSession` request gave the wrong previous session; the value is the node's actual
+    /// last session, if any.
     case succeeds(SessionID?)
     /// The claim is granted, with this token and these attempt counts.
     case granted(FencingToken, AttemptCount)
@@ -79,8 +80,9 @@ struct LockEntryPayload: Hashable, Sendable {
     /// The lock clock in nanoseconds; it rises from entry to entry, across leaders.
     var stamp: UInt64
     var request: LockRequest
-    /// An upper bound on the client's remaining lease, in nanoseconds.
+    /// An upper bound on the time left on the requesting node's old lease, in nanoseconds.
     ///
-    /// A task whose claim the new session does not keep is not granted again for this long.
+    /// If the node opens a new session and does not keep a claim, that task is not granted again
+    /// for this long.
     var leaseRemaining: UInt64 = 0
 }

@@ -27,8 +27,8 @@ extension LockTable {
             if mutation.isOn(.repeatsToken) {
                 granted = lastToken
             } else if granted <= lastToken {
-                // This log entry has already granted and released the task, so its token is
-                // used. Make the node retry in a later entry.
+                // This log entry has already granted and released the task, so a second grant would
+                // reuse the fencing token. Make the node retry in a later entry.
                 return .backingOff(.zero)
             }
             count = next

@@ -18,7 +18,8 @@ extension LockTable {
         var results: [LockResult]
         /// The log index of the request.
         var index: UInt64
-        /// Earlier process instances, the latest last: their requests may still be in flight.
+        /// The node's earlier daemon processes, oldest first; their requests may still be in
+        /// flight.
         var earlier: [Instance] = []
 
         /// How many of a client's earlier process instances are remembered.

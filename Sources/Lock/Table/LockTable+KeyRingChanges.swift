@@ -31,7 +31,7 @@ struct KeyRingChanges: Hashable, Sendable {
         namedCount += ringChange.namedCount
     }
 
-    /// Whether adding the change keeps the total number of node IDs within `namedMax`.
+    /// Whether all key-ring changes together, including `change`, list at most `namedMax` node IDs.
     func hasRoom(for change: KeyRingChange.Kind) -> Bool {
         namedCount + KeyRingChange(mark: .zero, kind: change).namedCount <= KeyRingChanges.namedMax
     }

@@ -78,7 +78,9 @@ extension LockTable {
         }
     }
 
-    /// Removes a task from `waiting`; drops an emptied set, so the table equals its decoded copy.
+    /// Removes a task from a node's waiting claims.
+    ///
+    /// An empty set is removed too, so that the table is unchanged by encoding and decoding.
     mutating func endWait(of task: TaskID, for node: NodeID) {
         waiting[node]?.remove(task)
         if waiting[node]?.isEmpty == true { waiting[node] = nil }
@@ -119,7 +121,8 @@ extension LockTable {
     }
 
     mutating func forget(_ node: NodeID, notice: (Notice) -> Void) -> LockResult {
-        // During recovery, any node may still have a lease from the lost generation.
+        // During recovery from a forced quorum, any node may still hold a lease from the previous
+        // generation.
         guard !isRecovering else { return .alive }
         let living = sessions.filter { $0.value.node == node }.keys.sorted()
         guard living.isEmpty || mutation.isOn(.forgetsLiving) else { return .alive }
@@ -130,7 +133,8 @@ extension LockTable {
         return .done
     }
 
-    /// Drops a waiting claim whose lease is over, unless its node has opened a session since.
+    /// Drops a waiting claim whose lease has expired, unless its node has opened a session newer
+    /// than `last`.
     mutating func dropWaiting(_ id: ContainerID, after last: SessionID, notice: (Notice) -> Void)
         -> LockResult
     {

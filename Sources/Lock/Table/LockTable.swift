@@ -27,13 +27,14 @@ struct LockTable: Hashable, Sendable {
         var isLastAttempt: Bool
         /// Whether the claim outlives its session until the node is back or forgotten.
         var waits: Bool
-        /// The node that the claim waits for after its session has ended.
+        /// For a waiting claim, the node that held it when the session ended.
         var formerHolder: NodeID?
         /// The machine that made the claim; may be unknown after a forced quorum.
         var machine: MachineID
     }
 
-    /// A lock session: live, or replaced from another machine but still holding claims.
+    /// A session in the lock table: a node's current session, or an older one that still holds
+    /// claims because the node opened its newer session on another machine.
     struct Session: Hashable, Sendable {
         var node: NodeID
         var machine: MachineID
@@ -62,7 +63,8 @@ struct LockTable: Hashable, Sendable {
     private(set) var entries: [TaskID: Entry] = [:]
     private var births = BirthIndex()
     var sessions: [SessionID: Session] = [:]
-    /// Each node's latest session, even if expired; its next `openSession` must name it.
+    /// Each node's latest session, even if expired; the node's next `openSession` must give this ID
+    /// as its previous session.
     var lastSessions: [NodeID: SessionID] = [:]
     /// Claims of expired sessions that wait for their node, by node.
     var waiting: [NodeID: Set<TaskID>] = [:]
@@ -71,7 +73,8 @@ struct LockTable: Hashable, Sendable {
     private(set) var collectedTasks = CollectedTasks()
     /// The evictions and key rotations, in commit order.
     var ringChanges = KeyRingChanges()
-    /// Upper bounds on the snapshot sizes of the entries and of the clients.
+    /// Upper bounds on the bytes that the task entries and the per-node request records take in a
+    /// snapshot.
     private(set) var entriesSizeBytes = 0
     private(set) var clientsSizeBytes = 0
     /// The size at which new entries are refused; only tests lower it.

@@ -8,7 +8,8 @@ struct LeaderTracker: Sendable {
     private let id: NodeID
     /// The voters that a leader named in its latest answer to a renewal.
     private(set) var reportedVoters: [NodeID] = []
-    /// Whether `reportedVoters` is newer than this node's log, which no leader is updating.
+    /// Whether no leader is updating this node's log, so that the voter list from the last lease
+    /// renewal is more current than the log's.
     private var isLogOutdated = false
     /// The voters in the latest `votersChanged` effect.
     private var announcedVoters: [NodeID] = []
@@ -31,7 +32,8 @@ struct LeaderTracker: Sendable {
     /// Records a sign that `node` leads.
     mutating func assumeLeader(_ node: NodeID) { hint = node }
 
-    /// Drops the leader hint after a timeout, since the hinted node may be down or not lead.
+    /// Forgets the presumed leader after a timeout, since that node may be down or no longer the
+    /// leader.
     mutating func forgetLeader() { hint = nil }
 
     /// Sets the node to ask first while no leader is known.
@@ -63,7 +65,8 @@ struct LeaderTracker: Sendable {
     mutating func leaderReported(_ voters: [NodeID], leader: NodeID, engine: RaftEngine) {
         hint = leader
         reportedVoters = voters
-        // A learner cannot detect a silent leader, so its log always counts as outdated.
+        // A learner cannot tell when the leader stops sending it entries, so never trust its log to
+        // list the current voters.
         isLogOutdated = !engine.members.isVoter(id) || engine.leader != leader || isLeaderSilent
     }
 
@@ -84,8 +87,8 @@ struct LeaderTracker: Sendable {
 
     /// Picks a node to ask who the leader is.
     ///
-    /// It tries the reachable voters and `laterLeaders`, first at random among those not yet
-    /// `asked`, then in turn. If there are none, it picks any member.
+    /// The candidates are the reachable voters and `laterLeaders`. Those not yet `asked` are tried
+    /// first, at random, and then all in turn. Without candidates, any reachable member is picked.
     mutating func pickContact(
         laterLeaders: [NodeID], asked: [NodeID], view: QuorumView,
         using random: inout SeededGenerator
@@ -106,13 +109,16 @@ struct LeaderTracker: Sendable {
         isLogOutdated && !reportedVoters.isEmpty ? reportedVoters : loggedVoters(members)
     }
 
-    /// The voters in this node's log, or the reported ones if the log omits this node.
+    /// The voters according to this node's log or, if the log lists this node as neither voter nor
+    /// learner, according to the leader's last report.
     func loggedVoters(_ members: RaftMembers) -> [NodeID] {
         reportedVoters.isEmpty || members.everyone.contains(id) ? members.voters : reportedVoters
     }
 
-    /// Raft's leader, if this is an active voter that hears it; otherwise the one learned from
-    /// replies and redirects.
+    /// The presumed leader.
+    ///
+    /// An active voter that hears from Raft's leader returns that leader. Any other node returns
+    /// the leader that it learned from replies and redirects.
     func leader(of engine: RaftEngine, isSuspended: Bool) -> NodeID? {
         engine.members.isVoter(id) && !isSuspended && hearsLeader(of: engine) ? engine.leader : hint
     }

@@ -8,7 +8,7 @@ import Raft
 struct QuorumView {
     /// How far an unknown sender's Raft term may exceed this node's.
     ///
-    /// It is far more elections than a node could ever miss.
+    /// Each election raises the term, but no node could miss nearly this many.
     static let termStepMax: UInt64 = 1 << 20
 
     let id: NodeID
@@ -72,9 +72,9 @@ struct QuorumView {
 
     /// Whether a Raft message from `sender` is trusted.
     ///
-    /// Normally only voters and learners are. A node without a leader also trusts unknown senders,
-    /// which may be new voters, but limits their Raft term: the maximum would prevent all
-    /// elections.
+    /// Normally only voters and learners are trusted. A node without a leader also trusts unknown
+    /// senders, which may be new voters. It limits their Raft term, because adopting the largest
+    /// possible term would prevent all further elections.
     func trusts(_ sender: NodeID, term: UInt64, engine: RaftEngine, isPolling: Bool) -> Bool {
         // This mutation accepts messages from old generations, whose voters are unknown here.
         if mutation.isOn(.heedsOldGenerations) { return true }
@@ -86,8 +86,9 @@ struct QuorumView {
     private func knowsAllVoters(isPolling: Bool) -> Bool {
         if isLeader { return true }
         guard isVoter else { return hasSession && hasReportedVoters }
-        // A leaderless voter may have to elect a voter that it does not know yet. During the
-        // startup rollback poll, however, it first waits for the voters that it knows.
+        // A voter without a leader cannot be sure: the next leader may be a voter that it has not
+        // heard of. But during the startup check for disk rollback, it relies on the voters that it
+        // knows.
         return hearsLeader || isPolling && !knowsNoOtherVoter
     }
 }

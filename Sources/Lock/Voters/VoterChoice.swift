@@ -24,7 +24,8 @@ package enum VoterChoice {
         var now: Instant
     }
 
-    /// The cluster size at which the voters grow to five; they stay five while five members remain.
+    /// The cluster size from which the lock has five voters; a shrinking cluster keeps five as long
+    /// as it has five members.
     static let membersForFive = 7
 
     /// The number of voters for a cluster that has grown to this size.
@@ -65,7 +66,8 @@ package enum VoterChoice {
         // If there are too few replacements, keep unresponsive voters, since they may return.
         let missing = max(target - seats.chosen.count, 0)
         seats.chosen += silent.filter { !seats.chosen.contains($0) }.prefix(missing)
-        // Drop one voter from an even count: it adds no fault tolerance, only more stalls.
+        // If the number of voters is even, drop one: the extra voter adds no fault tolerance, only
+        // more stalls.
         if seats.chosen.count.isMultiple(of: 2), seats.chosen.count > 0 {
             seats.chosen = Array(seats.byWorth(situation).prefix(seats.chosen.count - 1))
         }
@@ -114,7 +116,8 @@ package enum VoterChoice {
             return chosen.count { members[$0]?.zone == zone }
         }
 
-        /// The best next voter: from the zone with the fewest voters, with ties broken by `rank`.
+        /// The best candidate to add as a voter: the leader, or else a node from the zone with the
+        /// fewest voters, with ties broken by `rank(_:_:)`.
         func best(of candidates: [LockMember], _ situation: Situation) -> LockMember? {
             candidates.filter { !chosen.contains($0.id) }.min { left, right in
                 let first = rank(left.id, situation)
@@ -135,7 +138,8 @@ package enum VoterChoice {
             }
         }
 
-        /// The chosen voters, most worth keeping first: reachable ones, then in `rank` order.
+        /// The chosen voters, most worth keeping first: reachable voters come first, and ties are
+        /// sorted by `rank(_:_:)`.
         func byWorth(_ situation: Situation) -> [NodeID] {
             chosen.sorted { left, right in
                 let isLeftHere = members[left]?.isInReach == true
@@ -145,7 +149,9 @@ package enum VoterChoice {
             }
         }
 
-        /// A sort key: the leader, then voters, then others; ties go to the oldest liveness state.
+        /// A sort key that puts the leader first, then voters, then other nodes.
+        ///
+        /// Within a group, the node whose membership state has been unchanged longest comes first.
         private func rank(_ node: NodeID, _ situation: Situation) -> (Int, Int64, NodeID) {
             if node == situation.leader { return (0, 0, node) }
             let since = members[node]?.since.nanoseconds ?? .max

@@ -4,7 +4,8 @@ import Model
 struct VoterDeparture: Sendable {
     enum Action: Sendable {
         case none
-        /// Transfer leadership, then ask the new leader for removal; without a successor, `resign`.
+        /// Hand leadership to another voter, then ask it to remove this node from the voters. If no
+        /// voter can take over, proceed as for `resign`.
         case transferLeadership
         /// This node, the leader, must choose a set of voters that excludes itself.
         case resign
@@ -69,7 +70,8 @@ struct VoterDeparture: Sendable {
         finish(emit: emit)
     }
 
-    /// Cancels leaving and ignores late confirmations; `false` if the vote is already given up.
+    /// Cancels this node's departure from the voters, so that a late confirmation is ignored;
+    /// returns `false` if the node has already given up its vote.
     mutating func cancel() -> Bool {
         guard !hasLeft else { return false }
         self = VoterDeparture(retryInterval: retryInterval)

@@ -47,7 +47,9 @@ package struct DrainReport: Hashable, Sendable {
     package var unmovable: [TaskID] = []
     /// The tasks that run past the drain's deadline because their checkpoint would be lost.
     package var unsaved: [Unsaved] = []
-    /// Whether checkpointing the `unsaved` tasks timed out; a later success still requeues a task.
+    /// Whether the wait for checkpoints of the `unsaved` tasks has timed out.
+    ///
+    /// A task that saves its checkpoint later is still requeued.
     package var isStalled = false
     /// How many stored inputs, outputs and logs have no copy on another node.
     package var uncopiedCount = 0

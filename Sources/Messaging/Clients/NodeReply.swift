@@ -25,7 +25,8 @@ package enum NodeReply: Sendable {
     case canceled([TaskID])
     /// The request is done or in progress.
     case accepted
-    /// A log excerpt; `attempt` is `nil` if the task has not run, so retry from the same cursor.
+    /// An excerpt of a task's log. If `attempt` is `nil`, the task has not run yet, and the client
+    /// should retry from the same cursor.
     case log(LogChunk, attempt: FencingToken?)
     /// A running task's current resource use.
     case usage(UsageSample)

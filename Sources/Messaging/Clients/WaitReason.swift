@@ -69,7 +69,8 @@ package struct WaitReason: Hashable, Sendable {
         self.timeLeft = timeLeft
     }
 
-    /// Combines several wait reasons into one, of the last one's kind; `nil` if all are `nil`.
+    /// Joins the non-`nil` wait reasons into a single reason, which takes its `kind` from the last
+    /// of them; `nil` if there are none.
     package init?(allOf waits: [WaitReason?]) {
         let waits = waits.compactMap { $0 }
         guard let last = waits.last else { return nil }

@@ -32,8 +32,8 @@ package enum PeerMessage {
     case signalAnswer(MeasureID, Bool)
     /// The lock expired the node's session, so its claims up to this token are void.
     case gone(NodeID, FencingToken)
-    /// An operator declared the node gone for good: its claims up to the token are freed, even
-    /// waiting ones.
+    /// An operator declared the node gone for good, which frees its claims, including waiting
+    /// claims, whose fencing tokens are at most the given token.
     case forgotten(NodeID, FencingToken)
     /// A message about images.
     case image(ArraySlice<UInt8>)
@@ -99,8 +99,8 @@ package enum PeerMessage {
     /// The longest time for which a peer's log query may wait for new output.
     package static let waitMax: Duration = .seconds(30)
 
-    /// Payloads of an unknown message kind, as a newer release might send, to simulate upgrades:
-    /// one bare, one in a table message, and one in a lock message.
+    /// Three payloads of an unknown message kind, which simulate a newer release: one at the top
+    /// level, one inside a table message, and one inside a lock message.
     package static func fromFutureVersion(_ fields: [UInt8]) -> [[UInt8]] {
         let content = [250] + fields
         return [content, wrap(.table, content), wrap(.lock, content)]

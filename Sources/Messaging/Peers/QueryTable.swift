@@ -13,7 +13,8 @@ package typealias ExecQueryID = Serial<ExecSessionReply>
 package struct QueryCounter: Sendable {
     private var last: UInt64
 
-    /// Starts at a random number, so that late replies to an earlier process match no query.
+    /// Starts the query IDs at a random number, so that late replies to an earlier daemon process
+    /// match no query.
     package init(using random: inout SeededGenerator) {
         last = random.next() >> 16
     }
@@ -74,7 +75,7 @@ package struct QueryTable<Answer, Query: Sendable>: Sendable {
     @discardableResult
     package mutating func remove(_ id: ID) -> Asker? { askers.removeValue(forKey: id) }
 
-    /// Removes and returns a client's query if `isMatch` holds, as when the right peer answered.
+    /// Removes and returns a client's pending query, if it satisfies `isMatch`.
     package mutating func removeClientQuery(_ id: ID, where isMatch: (Query) -> Bool) -> Query? {
         guard let query = clientQuery(id), isMatch(query) else { return nil }
         askers[id] = nil

@@ -84,7 +84,10 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
 
     // MARK: Changes
 
-    /// Applies a client's change; `persisted` later returns `request`, so that it can be answered.
+    /// Applies a client's change and saves it.
+    ///
+    /// Once the write is durable, `persisted` returns `request`, so that the client can be
+    /// answered.
     package mutating func write(
         _ rows: [Map.Row], for request: RequestID, using random: inout SeededGenerator
     ) -> [Output] {
@@ -148,7 +151,8 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
         return pages(to: peer, wantsYours: wantsYours)
     }
 
-    /// Splits the whole map into messages for a peer; only the last may request the peer's map.
+    /// Splits the whole map into messages for a peer; `wantsYours`, which requests the peer's map,
+    /// is set only on the last message.
     private func pages(to peer: NodeID, wantsYours: Bool) -> [Output] {
         var (rows, pages) = (map.rows[...], [Output]())
         repeat {

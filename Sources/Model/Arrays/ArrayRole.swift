@@ -4,7 +4,8 @@ package indirect enum ArrayRole: Hashable, Sendable {
     case array(ArraySpec)
     /// A task that runs some of the array's members.
     case chunk(ChunkSpec)
-    /// A record that keeps the results of consecutive collected chunks; it never runs or ends.
+    /// A result page: a record that never runs or ends, and stores the results of consecutive
+    /// chunks whose rows were collected.
     case results(array: TaskID, page: Int)
 }
 
@@ -18,7 +19,8 @@ package struct ChunkSpec: Hashable, Sendable {
     package var indices: MemberIndices
     /// The per-member input texts of the whole array, if any.
     package var entries: FileTree?
-    /// The timeout per array member, if the chunk has several; the task's is for the whole chunk.
+    /// The timeout for each array member, if the chunk has several members; the task's own timeout
+    /// covers the whole chunk.
     package var memberTimeout: Duration?
 
     /// Describes a chunk.

@@ -15,7 +15,8 @@ package struct ArraySpec: Hashable, Sendable {
 
     /// The sizes that a chunk may have.
     package static let chunkSizes = 1...1_024
-    /// The range of `parallelMax`; bounded, since stopping an array must close each running chunk.
+    /// The valid values of `parallelMax`, capped because stopping an array must close each running
+    /// chunk.
     package static let parallelLimits = 1...16_384
     /// The allowed range of `failuresMax`, bounded since each failed chunk keeps its record.
     package static let failureLimits = 1...10_000
@@ -44,9 +45,11 @@ package struct ArraySpec: Hashable, Sendable {
     }
 }
 
-/// How array members' input texts (entries) are stored in a tree, so a node can read one chunk's.
+/// The layout of the tree that stores an array's entries, split so that a node can read just the
+/// entries of one chunk.
 ///
-/// Member 1 has the first entry. Each file holds `pageSize` entries, each ending in a NUL byte.
+/// Array member 1 gets the first entry. Each file holds `pageSize` entries, each ending in a NUL
+/// byte.
 package enum ArrayEntries {
     /// How many entries a file holds; the last file may hold fewer.
     package static let pageSize = 1_024
@@ -62,7 +65,9 @@ package enum ArrayEntries {
         return (file(ofPage: page), position)
     }
 
-    /// The file name of a page, from 0: seven digits, so that a tree lists the files in order.
+    /// The name of the file that stores page `page` (counted from 0) of an array's entries.
+    ///
+    /// It has seven digits, so that names sort in page order.
     package static func file(ofPage page: Int) -> String {
         String(String(10_000_000 + page).dropFirst())
     }

@@ -38,7 +38,9 @@ package struct ChunkFiles: Sendable {
         self.failed = failed
     }
 
-    /// One output part per chunk; in `chunks`, an array's chunks must precede those of its retry.
+    /// Builds one output part for each chunk.
+    ///
+    /// If an array was retried, `chunks` must list the original array's chunks first.
     package static func parts(of chunks: [ChunkFiles]) -> [OutputPart] {
         var parts: [OutputPart] = []
         // For each failed array member, the positions in `parts` of the chunks in which it failed.

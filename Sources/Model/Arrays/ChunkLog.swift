@@ -11,7 +11,8 @@ package struct ChunkLog: Sendable {
         case output(position: Int, LogEntry)
         /// A gap: this many bytes of the array member's output are missing from the log here.
         case missing(position: Int, sizeBytes: UInt64)
-        /// The array member has ended; after a gap in the log, this may follow later ones' events.
+        /// The array member has ended. After a gap in the log, this event may arrive after the
+        /// events of later array members.
         case ended(position: Int, End)
         /// An error message of the container runtime or of `magpie-chunk`.
         case diagnostic(LogEntry)
@@ -59,7 +60,8 @@ package struct ChunkLog: Sendable {
     private var lines = ChunkLogLines()
     /// How many bytes of each array member's output were reported, gaps included.
     private var reportedSizes: [UInt64]
-    /// The first array member whose missing output is reported; earlier ones predate this read.
+    /// The position of the first array member whose missing output counts as a gap; earlier members
+    /// ran before the point at which reading began.
     private var firstExpected: Int?
 
     /// Prepares to read a log.

@@ -3,7 +3,8 @@
 /// Canceling an array member can race with closing the array, and reach only some nodes. So the
 /// array's final outcome carries this list, and all nodes agree.
 package struct FinalCancels: Hashable, Sendable {
-    /// The size limit of `text`, which shares the array's `OutcomeReason` with a message.
+    /// The size limit of `text`, which must fit in the array's `OutcomeReason` together with a
+    /// message.
     package static let sizeBytesMax = 360
 
     /// The number of the chunk after the last one that ran; only cancels from here on are listed.
@@ -45,6 +46,7 @@ package struct FinalCancels: Hashable, Sendable {
     /// Whether this chunk is listed as canceled.
     package func names(_ number: Int) -> Bool { chunks.contains { $0.contains(number) } }
 
-    /// Whether a cancel of this chunk came too late to be listed.
+    /// Whether a cancel of this chunk does not count, because the chunk is at or after `start` but
+    /// is not listed.
     package func excludes(_ number: Int) -> Bool { number >= start && !names(number) }
 }

@@ -36,7 +36,7 @@ package struct MemberIndices: Hashable, Sendable {
 
     /// Appends every `step`-th index of `range`, which must lie above all existing indices.
     ///
-    /// The encoding depends only on the resulting set.
+    /// Equal sets get the same encoding, regardless of how they were built.
     package mutating func append(_ range: ClosedRange<UInt32>, step: UInt32 = 1) {
         precondition(step > 0 && runs.last.map { $0.last < range.lowerBound } ?? true)
         var next = UInt64(range.lowerBound)
@@ -59,7 +59,7 @@ package struct MemberIndices: Hashable, Sendable {
         runs[runs.count - 1].count += 1
     }
 
-    /// The position of an index; `nil` if it is not in the set.
+    /// The position of an array index in this sorted set; `nil` if the index is absent.
     package func position(of index: UInt32) -> Int? {
         guard let run = lastRun(where: { $0.first <= index }), index <= run.last,
             (index - run.first).isMultiple(of: run.step)

@@ -1,7 +1,7 @@
 /// What one attempt has left in the blob store.
 ///
-/// It is encoded in `OutcomeReason`, so it accompanies the outcome in the attempt's row, the lock
-/// and `recover-lock`.
+/// It is encoded in `OutcomeReason`, so it is copied wherever the outcome is: into the attempt's
+/// row, into the lock, and into a lock that `recover-lock` rebuilds.
 package struct AttemptOutputs: Hashable, Sendable {
     /// The files stored from `/work`; `nil` when there was nothing to store.
     package var files: FileTree?
@@ -15,7 +15,8 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failedMembers: MemberBitmap?
     /// Whether there may be output that `log` lacks, because it could not be stored.
     package var isLogUnstored = false
-    /// Whether these outputs were copied from the attempt's row, as the canceled outcome had none.
+    /// Whether these outputs were taken from an attempt's row in the task record, because the task
+    /// was canceled and its outcome listed no outputs.
     package var isFromRow = false
     /// A message listing output files that one chunk member wrote and a later one overwrote.
     package var overwritten: String?

@@ -100,7 +100,7 @@ extension BlobReply: WireCodable {
         writer.fixed64(followingBytes)
     }
 
-    /// Decodes a blob reply; only one with the status `done` may announce following bytes.
+    /// Decodes a blob reply, and rejects it if it announces blob data but its status is not `done`.
     package init(from reader: inout ByteReader) throws(CodecError) {
         guard let status = Status(rawValue: try reader.byte()) else { throw .malformed }
         self.status = status

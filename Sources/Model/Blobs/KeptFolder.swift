@@ -6,7 +6,8 @@ package struct KeptFolder: Hashable, Sendable {
     package var sizeBytes: UInt64
     /// The number of new and changed files and links.
     package var entryCount: UInt64
-    /// The tree that holds the new and changed files; `nil` if they were not stored.
+    /// The tree in which the kept folder's new and changed files were stored; `nil` if they were
+    /// not.
     package var storedAs: BlobDigest?
 
     /// Describes a folder.

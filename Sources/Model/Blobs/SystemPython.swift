@@ -9,7 +9,8 @@ package struct SystemPython {
         version = path.dropFirst(start.count).prefix { $0.isNumber || $0 == "." }
     }
 
-    /// Advice on recreating the user's virtual environment with its own Python interpreter.
+    /// Advice to switch to a virtual environment that brings its own Python instead of using the
+    /// system's.
     package var remedy: String {
         "use an environment that brings its own Python (with uv: uv venv --managed-python -p \(version) "
             + ".venv-uv && uv pip freeze | uv pip install -p .venv-uv -r - && . .venv-uv/bin/activate)"

@@ -4,9 +4,10 @@ package struct TaskFiles: Hashable, Sendable {
     package var inputs: FileTree?
     /// Glob patterns, relative to `/work`, of the files to keep; empty for all new and changed ones.
     package var downloads: [String]
-    /// The name in `/work` of an uploaded copy of the command's program, used as a fallback.
+    /// The name in `/work` of an uploaded copy of the command's program, used if the container
+    /// lacks the program.
     ///
-    /// If the container has the program itself, that one runs, and the task runs without files.
+    /// Otherwise the container's own program runs, and the task is treated as having no files.
     package var fallbackProgram: String?
     /// Parents' outputs, unpacked with the inputs; a later import wins a name conflict.
     ///
@@ -41,8 +42,8 @@ package struct ImportedDeletions: Hashable, Sendable {
     package let patterns: [String]
     /// Whether the parent is the head job that submitted this task.
     ///
-    /// If so, its deletions also apply to uploaded files that are newer than the parent's
-    /// submission.
+    /// If so, files that the parent deleted are removed from this task's upload even if they were
+    /// modified after the parent was submitted.
     package var isSubmitter = false
 
     /// Makes an empty set of a parent's deleted files, limited to paths that match `patterns`.
@@ -65,12 +66,12 @@ package struct ImportedFiles: Hashable, Sendable {
     package var overwritten: String?
     /// The parent's newest checkpoint, which overrides the same folders in `parts`.
     package var checkpoint: ImportedCheckpoint?
-    /// The files that the parent deleted; set if it has `--delete`, or it and its dependent are
-    /// jobs.
+    /// The files that the parent deleted; set if the parent ran with `--delete`, or if parent and
+    /// dependent are both Slurm jobs.
     package var deletions: ImportedDeletions?
-    /// For a project's task, the tasks whose outputs the parent itself imported.
+    /// The earlier tasks whose outputs the parent imported; set only for tasks in a project.
     ///
-    /// The parent's version of a file overrides theirs.
+    /// If the parent and an earlier task both have a file, the parent's version wins.
     package var ancestors: [TaskID]?
 
     /// Describes an import.

@@ -4,7 +4,9 @@
 package struct TaskSoftware: Hashable, Sendable {
     /// An installed folder: a tree that is mounted read-only.
     package struct Folder: Hashable, Sendable {
-        /// The installed folder's absolute container path, possibly via `links` or in `/work`.
+        /// The installed folder's absolute path in the container.
+        ///
+        /// It may lie inside `/work`, or pass through one of the symlinks in `links`.
         package var path: String
         /// The installed folder's files.
         package var tree: FileTree

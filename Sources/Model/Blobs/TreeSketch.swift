@@ -12,7 +12,8 @@ package struct TreeSketch: Hashable, Sendable {
 
     /// How many blobs a sketch samples.
     package static let sampleCount = 8
-    /// The most sketches of one task: software folders, inputs and array entries.
+    /// The maximum number of sketches for a task: one for each installed folder, one for the inputs
+    /// and one for an array's entries.
     package static let countMax = TaskSoftware.countMax + 2
     /// Trees below this size get no sketch, and do not affect task placement.
     package static let sizeBytesMin: UInt64 = 16 << 20

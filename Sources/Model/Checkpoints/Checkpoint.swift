@@ -9,7 +9,7 @@ package struct Checkpoint: Hashable, Sendable {
     /// When the checkpoint was stored, by the storing node's clock.
     package var time: WallTime
 
-    /// The sequence of the checkpoint that is taken when an attempt ends.
+    /// The sequence number of an attempt's final checkpoint.
     package static let finalSequence: UInt64 = 1 << 48
 
     /// Describes a checkpoint.
@@ -84,7 +84,8 @@ package struct CheckpointStart: Hashable, Sendable {
     }
 }
 
-/// A parent's checkpoint, which replaces the same folders in that parent's outputs.
+/// A parent's checkpoint that a dependent imports; its folders override the folders at the same
+/// paths in the parent's outputs.
 package struct ImportedCheckpoint: Hashable, Sendable {
     /// The folders to import, relative to `/work`; none is inside another.
     package var folders: [String]

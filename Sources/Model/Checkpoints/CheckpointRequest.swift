@@ -1,6 +1,7 @@
 /// Asks the runner to store a container's checkpoint folder.
 package struct CheckpointRequest: Hashable, Sendable {
-    /// When a checkpoint is taken, which decides how its consistency is checked.
+    /// The situation in which a checkpoint is taken, which determines how its consistency is
+    /// checked.
     package enum Occasion: Hashable, Sendable {
         /// The program is running: wait up to about one checkpoint interval for a quiet moment.
         case periodic
@@ -8,7 +9,8 @@ package struct CheckpointRequest: Hashable, Sendable {
         case exited
         /// The program exited with 1 to 127, perhaps because a child process was killed.
         case failed
-        /// The program was killed: store the folder only if it was last written before the stop.
+        /// The program was killed, so store the checkpoint folder only if its last write preceded
+        /// the request to stop.
         case killed
     }
 

@@ -134,7 +134,8 @@ extension CheckpointSpec: WireCodable {
 }
 
 extension FieldFormat<CheckpointSpec?> {
-    /// The field format for a checkpoint spec; decoding fails unless it matches `isSingleFolder`.
+    /// The wire format of a checkpoint spec; decoding fails if the spec's `isSingleFolder` differs
+    /// from the argument.
     static func checkpoint(isSingleFolder: Bool) -> Self {
         Self(
             write: { $0?.encode(into: &$1) },

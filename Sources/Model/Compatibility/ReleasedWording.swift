@@ -1,6 +1,6 @@
 /// The text that released versions store for a cause; they parse it, so it must not change.
 ///
-/// Only this folder's code parses messages (`Docs/Internals/Decisions/0069`).
+/// Only code in the `Compatibility` folders parses such texts (`Docs/Internals/Decisions/0069`).
 extension OutcomeReason.Cause {
     private static let preemption = "preempted for "
 
@@ -116,7 +116,8 @@ package enum AttemptFact: String, Sendable {
     /// Whether `reason` contains this fact.
     package func isSaid(by reason: String) -> Bool { reason.contains(rawValue) }
 
-    /// Splits `reason` into the clause with this case's wording (`remark`) and the rest (`cause`).
+    /// Splits an attempt's stored `reason` into `remark`, the clause that states this fact, and
+    /// `cause`, the remaining text.
     package func separated(from reason: String, exitCode: Int32?) -> (
         cause: String, remark: String?
     ) {

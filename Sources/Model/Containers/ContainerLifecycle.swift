@@ -112,8 +112,8 @@ package enum ContainerEvent: Hashable, Sendable {
     /// The runner killed the container to protect other tasks, without waiting for the core;
     /// precedes the end event.
     case killed(because: EndCause)
-    /// The program exited by itself; the stop only ended leftover processes. Precedes the end
-    /// event.
+    /// The program had already exited when the container was stopped, so only leftover processes
+    /// were ended. Sent before the event for the container's end.
     case exitedBeforeStop
     /// The container was frozen or thawed.
     case pause(PauseNews)
@@ -132,21 +132,23 @@ package enum ContainerEvent: Hashable, Sendable {
 
 /// What the container runtime reports about a pausable container.
 package enum PauseNews: Hashable, Sendable {
-    /// The container has been frozen since this time; repeated after each new guard deadline.
+    /// The container has been frozen since this time. The event is sent again whenever the guard
+    /// gets a new deadline.
     case frozen(since: Instant)
     /// The container was thawed, or may have been.
     case resumed
     /// The container stays frozen despite a resume command.
     case refused
 
-    /// How long before the lease ends the guard freezes containers; duplicated in `Sources/Guard`.
+    /// The guard freezes containers this long before the lease ends; `Sources/Guard` has a copy of
+    /// the value.
     package static let lead: Duration = .seconds(1)
 }
 
 /// Why a container could not be made or started.
 package struct ContainerFailure: Error, Hashable, Sendable {
-    /// The exit code shown for it, as in `docker run`: 125 our error, 126 the command can't be
-    /// invoked, 127 the command was not found.
+    /// The exit code reported for the failure, as in `docker run`: 125 for an error in Magpie, 126
+    /// if the command can't be invoked, 127 if it was not found.
     package var code: Int32
     /// What was tried, on what, and why it failed, in words for a person.
     package var message: String

@@ -24,7 +24,8 @@ package struct LogCursor: Hashable, Comparable, Sendable {
 package enum LogStart: Hashable, Sendable {
     /// Start reading at this cursor, which is from an earlier read or is the log's beginning.
     case at(LogCursor)
-    /// Start this many lines before the log's end, counting one stream's lines, or both if `nil`.
+    /// Start this many lines before the log's end; only lines of the given stream count, or of
+    /// stdout and stderr if it is `nil`.
     case lastLines(UInt32, of: LogStream?)
     /// Start at this cursor, or `newestSizeBytes` before the log's end if that is later.
     case newest(after: LogCursor)
@@ -71,7 +72,9 @@ package struct LogEntry: Hashable, Sendable {
     }
 }
 
-/// An excerpt of a container's log, entirely from the log segment that the cursor `next` is in.
+/// An excerpt of a container's log.
+///
+/// It never spans log segments: all of it is in the same segment as the cursor `next`.
 package struct LogChunk: Hashable, Sendable {
     /// The output, in the order in which it was written.
     package var entries: [LogEntry]
@@ -94,7 +97,7 @@ package struct LogChunk: Hashable, Sendable {
     /// The most bytes of output in one log excerpt.
     package static let sizeBytesMax = 256 << 10
 
-    /// Makes a chunk; a `nil` `begin` means that no earlier output is missing.
+    /// Creates a log excerpt; pass `nil` for `begin` if no output is missing before it.
     package init(
         entries: [LogEntry], begin: LogCursor? = nil, next: LogCursor, isEnd: Bool,
         isCopy: Bool = false

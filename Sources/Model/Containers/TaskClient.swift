@@ -14,7 +14,7 @@ package enum TaskClient {
     package static let socket = "\(socketFolder)/socket"
     /// The name of a Slurm job's main process, and of the parent of each step's tasks.
     package static let supervisorName = "slurmstepd"
-    /// The program that a Slurm job runs; this path is in stored specs.
+    /// The path of a Slurm job's supervisor program; stored task specs contain it.
     package static let supervisor = "\(slurmCommands)/\(supervisorName)"
     /// The Slurm command names that the client implements.
     package static let slurmNames = [

@@ -1,4 +1,4 @@
-/// The numeric IDs that a task must run as, from the submitting node.
+/// The user and group IDs that a task must run as, taken from the node where it was submitted.
 package struct UnixAccount: Hashable, Sendable {
     /// The user ID.
     package var user: UInt32

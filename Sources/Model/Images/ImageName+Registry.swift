@@ -21,7 +21,8 @@ extension ImageName {
         return String(rest.contains("/") ? path : rest)
     }
 
-    /// The paths to try in a registry: `path`, then for a bare name `library/` plus `path`.
+    /// The repository paths to try in a registry: `path` and, if that has no namespace, the same
+    /// path below `library/`.
     package var paths: [String] {
         let path = path
         guard registry == nil, !path.contains("/") else { return [path] }

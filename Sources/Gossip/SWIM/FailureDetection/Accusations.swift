@@ -5,7 +5,8 @@ struct Accusations: Sendable {
     /// The accusations in order of arrival; at most `quorum`.
     private(set) var statements: [SuspectStatement] = []
 
-    /// How many distinct accusers confirm a suspicion without a failed probe by this node.
+    /// How many distinct members must accuse a suspect before this node confirms the suspicion
+    /// without a failed probe of its own.
     ///
     /// The number is no lower in small clusters: a node that sees few peers must not trust just
     /// one.
@@ -16,7 +17,10 @@ struct Accusations: Sendable {
     /// Whether the accusations have reached the quorum.
     var isConfirmed: Bool { count >= Accusations.quorum }
 
-    /// Whether `accuser` is new and the quorum is not yet reached; checked before the signature.
+    /// Whether an accusation by `accuser` would count: the accuser is new, and the quorum is not
+    /// yet reached.
+    ///
+    /// Call it before verifying the signature.
     func isNews(_ accuser: NodeID) -> Bool { !isConfirmed && self[accuser] == nil }
 
     subscript(accuser: NodeID) -> SuspectStatement? { statements.first { $0.accuser == accuser } }

@@ -32,12 +32,14 @@ struct Congestion: Sendable {
         return true
     }
 
-    /// Forgets dead members' probes: their replies after a partition do not mean congestion.
+    /// Forgets the failed probes of dead members, since late replies after a partition heals do not
+    /// indicate congestion.
     mutating func forgetDead(in table: MemberTable) {
         failed.removeAll { table.state(of: $0.target) == .dead }
     }
 
-    /// Notes a late reply; one from another member within `span` signals congestion.
+    /// Records a late reply; late replies from two different members within `span` signal
+    /// congestion.
     mutating func noteLateReply(from member: NodeID, span: Duration, at now: Instant) {
         if let lastLate, lastLate.member != member, now < lastLate.until { end = now + span }
         lastLate = (member, now + span)

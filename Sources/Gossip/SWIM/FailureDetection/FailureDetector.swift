@@ -254,7 +254,8 @@ struct FailureDetector: Sendable {
         return receivers.map { .accuse(own, to: $0) }
     }
 
-    /// Ends a probe with an ack that its target has signed, by whichever route it came.
+    /// Ends a probe successfully on an ack signed by the probed member, whether the ack arrived
+    /// directly or was relayed.
     mutating func acknowledged(
         _ number: UInt64, by node: NodeID, table: inout MemberTable, context: inout NodeContext,
         emit: (GossipEffect) -> Void
@@ -305,7 +306,8 @@ struct FailureDetector: Sendable {
         congestion.noteLateReply(from: node, span: interval * (2 * health.stretch), at: now)
     }
 
-    /// Counts a helper's nack: it got no ack from the target either.
+    /// Counts a nack from `helper`, which means that the ping it sent on this node's behalf got no
+    /// ack.
     mutating func nacked(_ number: UInt64, by helper: NodeID) { probes.nacked(number, by: helper) }
 
     /// Applies an accusation against another member; `nil` if it is forged.
@@ -328,7 +330,8 @@ struct FailureDetector: Sendable {
         }
     }
 
-    /// Confirms suspicions with enough accusers when due, and declares expired suspects dead.
+    /// Accepts the suspicions that have enough accusers and have waited long enough, and declares a
+    /// suspect dead when its timer expires.
     mutating func advanceSuspicions(
         table: inout MemberTable, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> [Action] {
@@ -407,7 +410,8 @@ struct FailureDetector: Sendable {
     /// four. The time grows with the health score, but only up to one probe interval, so that a
     /// node soon notices when its link is back.
     private func repeatInterval(_ context: NodeContext) -> Duration {
-        // Add 2 %, so that the last ping does not fall exactly on the probe's end.
+        // Lengthen the interval by 2 %, so that no ping is sent at the very moment when the probe
+        // times out.
         let share = 1.02 / Double(context.configuration.pingsPerProbe)
         return context.configuration.probeInterval * min(share * health.stretch, 1)
     }

@@ -18,10 +18,11 @@ struct LocalHealth: Hashable, Sendable {
     /// Improves the score by one, after a probe was answered.
     mutating func improve() { score = max(score - 1, 0) }
 
-    /// Updates the score after a probe got no ack.
+    /// Updates this node's health score after a probe got no ack.
     ///
-    /// Missing nacks suggest that this node's own link is bad. If all helpers send a nack, the link
-    /// works and the score improves, unlike in Lifeguard (`Docs/Internals/Decisions/0036`).
+    /// The members asked to probe indirectly send a nack if they fail too, so missing nacks suggest
+    /// that this node's own link is bad. If all nacks arrive, the link works and the score
+    /// improves, unlike in Lifeguard (`Docs/Internals/Decisions/0036`).
     mutating func probeFailed(nacksExpected: Int, nacks: Int) {
         guard nacksExpected > 0 else { return degrade(by: 1) }
         if nacks < nacksExpected { degrade(by: nacksExpected - nacks) } else { improve() }

@@ -12,7 +12,7 @@ struct Probe: Hashable, Sendable {
         case suspicion
         /// A stream to the member has closed.
         case streamEnd
-        /// The member is dead but may be back; a timeout has no effect.
+        /// Probes a dead member in case it is back; a timeout has no effect.
         case reconnection
     }
 
@@ -57,7 +57,7 @@ struct Probes: Sendable {
     /// Regular probes and probes of dead members are not counted, so suspects cannot crowd them
     /// out.
     static let activeMax = 16
-    /// The most members waiting for a probe; more than a cluster has.
+    /// The capacity of the queue of members waiting for a probe; large enough for any cluster.
     static let waitingMax = KeyRing.membersMax
 
     private(set) var outOfTurnCount = 0

@@ -38,7 +38,8 @@ struct Relays: Sendable {
 
     var count: Int { active.count }
 
-    /// Starts a relay; `false` if a limit is reached or it is already in flight.
+    /// Records an indirect ping sent for another member; `false` if a limit is reached or that ping
+    /// is already in flight.
     mutating func begin(_ relay: Relay) -> Bool {
         let key = Key(origin: relay.origin, number: relay.number)
         guard active[key] == nil, active.count < Relays.activeMax,
@@ -49,14 +50,16 @@ struct Relays: Sendable {
         return true
     }
 
-    /// Ends a relay whose target has answered; `nil` if there is no such relay.
+    /// Ends and returns the indirect ping that this node sent for `origin`, now that `target` has
+    /// answered; `nil` if no such ping is pending.
     mutating func answered(_ number: UInt64, for origin: NodeID, by target: NodeID) -> Relay? {
         let key = Key(origin: origin, number: number)
         guard active[key]?.target == target else { return nil }
         return end(key)
     }
 
-    /// Ends expired relays; returns the relays whose requester must now be sent a nack.
+    /// Ends the indirect pings that have expired; returns the pings whose requester must now be
+    /// sent a nack.
     mutating func expire(at now: Instant) -> [Relay] {
         var silent: [Relay] = []
         for key in active.keys.sorted() {
@@ -85,10 +88,12 @@ struct Relays: Sendable {
     }
 }
 
-/// Indirect probes, from the helper's side. Source: SWIM §3.1; the nacks are Lifeguard's, §IV.A.
+/// Probes a target on another member's behalf (an indirect probe).
 ///
-/// The target signs its ack for the requester, and the helper forwards it unchanged. So a helper
-/// cannot make a dead member look alive, or a live one dead.
+/// The target signs its ack for the requester, and this node forwards it unchanged. So a relaying
+/// node cannot make a dead member look alive, or a live one dead.
+///
+/// Source: SWIM §3.1; the nacks are from Lifeguard §IV.A.
 extension Relays {
     /// Accepts a member's request to ping `target`; returns whether to send the ping.
     ///
@@ -106,10 +111,12 @@ extension Relays {
                 endsAt: context.now + context.configuration.probeInterval * 2))
     }
 
-    /// Returns nacks for timed-out indirect pings, which show each requester that this node is up.
+    /// Returns a nack for each indirect ping that timed out; the nack shows the requester that this
+    /// node is up.
     ///
-    /// If this node considers the target dead, it sends the accusations too. A requester that
-    /// missed them would take up to six times as long to declare the target dead.
+    /// If this node considers the ping's target dead, it also sends the accusations against the
+    /// target. Without them, the requester would take up to six times as long to declare the target
+    /// dead.
     mutating func timeOut(table: MemberTable, at now: Instant) -> [Outgoing] {
         var messages: [Outgoing] = []
         for relay in expire(at: now) {

@@ -1,6 +1,7 @@
 import Model
 
-/// The timer of one accused member, and what this node has done about it.
+/// The timer that runs until a suspected member is declared dead, and this node's progress in
+/// checking the suspicion.
 ///
 /// Each further accuser shortens the wait, from `longest` towards `shortest`. Expiry marks the
 /// member dead only if this node's own probe failed or the suspicion is confirmed.
@@ -23,7 +24,8 @@ struct Suspicion: Hashable, Sendable {
     /// How long this node itself has stalled; the suspicion's deadline is extended by as much.
     var standstill: Duration = .zero
 
-    /// When the timer expires; the first accuser does not count as a confirmation.
+    /// When the suspicion times out; each accuser after the first shortens the timeout, down to a
+    /// minimum.
     func deadline(accusers: Int) -> Instant {
         let confirmations = max(accusers - 1, 0)
         guard confirmations < confirmationsNeeded else { return started + shortest + standstill }

@@ -15,8 +15,10 @@ import Model
 enum SuspicionRules {
     /// How an accusation has arrived.
     enum Origin {
-        /// A single accusation, not a quorum: one exchanged between accuser and witness, one that
-        /// repeats the news of a member's death, or one from an older release.
+        /// The accusation arrived alone, not as part of a quorum.
+        ///
+        /// It was exchanged between accuser and witness, repeats the news of a member's death, or
+        /// comes from an older release.
         case single
         /// The accusation arrived with enough others about the member to confirm the suspicion.
         case quorum
@@ -60,7 +62,8 @@ enum SuspicionRules {
 
     /// Suspects a member that failed this node's probe; returns the recipients of the accusation.
     ///
-    /// `reachable` lists the indirect-probe helpers that answered; `nil` if there were none to ask.
+    /// `reachable` lists the members that answered when asked to probe it indirectly; `nil` if
+    /// there was nobody to ask.
     static func probeFailed(
         _ member: Member, reachable: [NodeID]?, table: inout MemberTable, identity: Identity,
         context: NodeContext, emit: (GossipEffect) -> Void
@@ -75,14 +78,15 @@ enum SuspicionRules {
         }
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         suspicion.isProbed = true
-        // If no helper answered the probe, the fault is probably local, so tell no other member.
+        // If none of the members asked for an indirect probe replied, the fault is probably this
+        // node's, so send the accusation to nobody.
         let isCredible = reachable?.isEmpty != true
         if isCredible { suspicion.reportCount += 1 }
         member.suspicion = suspicion
         markSuspect(member, in: &table, at: context.now, emit: emit)
         guard isCredible, !member.accusations.isConfirmed else { return [] }
-        // Ask witnesses after failed probe 1 (unless other accusers exist), and from probe 3 on.
-        // After probe 2, their replies to the first request are still pending.
+        // Ask the witnesses after the first failed probe (unless other accusers exist), and after
+        // the third and later ones. Skip the second: their first replies are still pending.
         let count = suspicion.reportCount
         guard count > 2 || count == 1 && accusers.isEmpty else { return accusers }
         let witnesses = Witnesses.choose(
@@ -135,7 +139,8 @@ enum SuspicionRules {
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         if origin == .memberList { suspicion.needsRefutation = true }
         if origin == .quorum, member.accusations.isConfirmed {
-            // The sender of these accusations started its timer one probe interval ago; match it.
+            // The sender of these accusations started its suspicion timer one probe interval ago,
+            // so backdate this node's timer to agree.
             suspicion.started = min(suspicion.started, now - context.configuration.probeInterval)
             member.suspicion = suspicion
             return .accepted(accept(member, in: &table, at: now, emit: emit))
@@ -173,7 +178,8 @@ enum SuspicionRules {
         return next
     }
 
-    /// Accepts the due quorums of accusations that this node collected; returns them for gossip.
+    /// Accepts each suspicion for which this node has collected a quorum of accusations and waited
+    /// long enough; returns those accusations for gossip.
     static func acceptDue(
         in table: inout MemberTable, patience: Patience, context: NodeContext,
         emit: (GossipEffect) -> Void
@@ -205,9 +211,9 @@ enum SuspicionRules {
     /// Picks accusations against recently dead members, to piggyback on a probe that has no
     /// rumours.
     ///
-    /// They inform a node that missed a death. Member-list fingerprints omit deaths, and that
-    /// node's own probes can take two rounds (SWIM §4.3): half an hour with 1,000 nodes. Source:
-    /// `Docs/Internals/Decisions/0036`.
+    /// They inform a node that missed a death. Member-list fingerprints omit deaths, and finding
+    /// out by probing can take two passes over all members (SWIM §4.3): half an hour with 1,000
+    /// nodes. Source: `Docs/Internals/Decisions/0036`.
     static func drawReminders(table: MemberTable, context: inout NodeContext) -> [Rumour] {
         let now = context.now
         let twoRounds = context.configuration.probeInterval * (2 * table.livingCount)
@@ -221,7 +227,8 @@ enum SuspicionRules {
 
     // MARK: Helpers
 
-    /// When to accept the quorum of accusations against `member`; allows time for a local probe.
+    /// When to accept the quorum of accusations against `member`; the delay lets this node probe
+    /// the member itself first.
     private static func acceptance(of member: Member, patience: Patience, context: NodeContext)
         -> Instant?
     {
@@ -233,7 +240,8 @@ enum SuspicionRules {
         return max(suspicion.started + wait + suspicion.standstill, patience.congestionEnd)
     }
 
-    /// When to declare the member dead; `nil` unless a probe failed here or a quorum was accepted.
+    /// When to declare a suspect dead; `nil` unless this node's own probe of it has failed, or this
+    /// node has accepted a quorum of accusations.
     private static func expiry(of member: Member, patience: Patience, context: NodeContext)
         -> Instant?
     {

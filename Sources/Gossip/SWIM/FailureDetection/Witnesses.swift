@@ -9,8 +9,8 @@ enum Witnesses {
     /// How many witnesses are asked at a time: the two that must confirm, and two spares.
     static let count = 4
 
-    /// Chooses the witnesses to probe `suspect`; each further `attempt` uses the next in hash
-    /// order.
+    /// Chooses the witnesses to probe `suspect`; each later `attempt` picks the next members in
+    /// hash order.
     ///
     /// From attempt 1 on, the members that are known to be `reachable` are chosen first.
     static func choose(
