@@ -40,7 +40,8 @@ extension Node {
             }
     }
 
-    /// The name of a node that could run the task but cannot freeze it, and so would kill it.
+    /// The name of a node that could run the task but cannot freeze containers, so it would kill
+    /// the task instead of pausing it.
     package func nodeWithoutFreezer(for spec: TaskSpec) -> String? {
         membership.members.first {
             $0.state.isInReach && !NodeAbilities.mayPause($0.metadata)
@@ -108,7 +109,8 @@ extension Node {
             ?? (table.record(id).map { $0.outcome != nil && table.hasRankResults(of: $0) } == true)
     }
 
-    /// A task's newest attempt, if the earlier attempt `token` is on an unreachable node.
+    /// The token of a task's newest attempt; `nil` unless `token` is an earlier attempt whose node
+    /// is unreachable.
     package func attempt(afterLost token: FencingToken, of id: TaskID) -> FencingToken? {
         guard let newest = table.record(id)?.latestAttempt?.token, newest > token,
             let lost = table.attempt(ContainerID(task: id, token: token)), lost.node != self.id,
@@ -152,7 +154,7 @@ extension Node {
         table.scheduleRecords.compactMap { schedule($0.id, at: now) }.filter { !$0.isRemoved }
     }
 
-    /// A schedule's status, even if removed; `nil` if this node does not know it.
+    /// The status of a schedule, even a removed one; `nil` if this node does not know the schedule.
     package func schedule(_ id: TaskID, at now: Instant) -> ScheduleStatus? {
         table.record(id).flatMap {
             dispatcher.schedules.status(of: $0, table, scheduleContext(at: now))
@@ -228,7 +230,7 @@ extension Node {
     /// Why the cluster cannot store data sets; `nil` if it can.
     package var refusalOfData: Refusal? { content.features.refusalOfData }
 
-    /// Whether a tree is a kept version of a data set, which all users may read.
+    /// Whether a tree is a retained version of a data set, and so readable by all users.
     package func isDataSet(_ tree: BlobDigest) -> Bool {
         content.trees.index[tree]?.isDataSet == true
     }

@@ -78,7 +78,8 @@ extension Node {
 
     /// The amount of queued and running work, from counters, not a scan.
     package var queueLength: QueueLength {
-        // Count an open array's members instead of the array, which the table lists as queued.
+        // The table counts an unfinished array as one queued task; count the array's members
+        // instead.
         let (tasks, members) = (table.stateCounts, arrayMemberCounts)
         func count(_ state: TaskState) -> Int { (tasks[state] ?? 0) + (members[state] ?? 0) }
         return QueueLength(

@@ -38,7 +38,7 @@ package struct Node: Sendable {
     var tickets = DiskTickets()
     var effects = EffectQueue()
     var feed = MembershipFeed()
-    /// The time of the event being handled; queries pass their own time.
+    /// The time of the event being handled; read-only queries take the time as a parameter instead.
     private(set) var now: Instant
     private var outbox: [NodeEffect] = []
 
@@ -132,7 +132,8 @@ package struct Node: Sendable {
         while content.folders.hasWork, isRunning, !isSuspended {
             perform(content.reviewFolders(replica.table, at: now))
         }
-        // Check after every event: any of them may end a leaving node's last claim.
+        // Check after every event, since any event may end the last claim of a node that is
+        // leaving.
         if lifecycle.isHandingOver { continueLeaving() }
         if lifecycle.drain.hasWork, !isSuspended { continueDraining() }
     }
@@ -305,7 +306,8 @@ package struct Node: Sendable {
 
     // MARK: Before and after each event
 
-    /// Adopts containers and requests a session, once this node's previous daemon cannot be alive.
+    /// Adopts containers and requests a session, once it is certain that this node's previous
+    /// daemon has stopped.
     private mutating func startIfReady() {
         guard lifecycle.phase == .starting, !membership.isProving else { return }
         let isBootstrapping = lifecycle.start()
@@ -331,7 +333,7 @@ package struct Node: Sendable {
         reconsiderOpenTasks()
         perform(warnings.started(membership))
         gossip(.voters(lock.voters))
-        // Replay the lock's key-ring changes, in case a crash kept one from being saved.
+        // Replay the lock's key-ring changes, in case the node crashed before saving them all.
         for change in lock.ringChanges { gossip(.changeRing(change)) }
         shareMembers()
         requireSession()

@@ -1,9 +1,10 @@
 package import Model
 
-/// Boxes a running daemon's `Node` in a class, since querying a struct in an optional copies it.
+/// Boxes a running daemon's `Node` in a class, since each query of an optional struct copies the
+/// struct.
 ///
-/// Reading a class's property copies it too, so even queries take the node `inout`. Those copies
-/// took a quarter of the simulator's time.
+/// Reading the class's property would also copy the node, so even queries take it `inout`. Those
+/// copies took a quarter of the simulator's time.
 package final class RunningNode {
     private var core: Node
     /// The node's ID, which never changes.

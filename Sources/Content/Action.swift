@@ -16,7 +16,7 @@ package enum Action: TargetAction {
     case treeArrived(BlobDigest)
     /// A tree that this node needed can't be fetched at the moment.
     case treeUnavailable(BlobDigest, cause: String)
-    /// This many disks are known to hold one of the trees of a client's submission.
+    /// A tree that a client submitted is now known to be stored on `copies` disks.
     case inputsCopied(RequestID, copies: Int)
     /// The wait for a peer to copy an attempt's tree has ended.
     case outputCopied(ContainerID, BlobDigest)

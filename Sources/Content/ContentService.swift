@@ -94,7 +94,7 @@ package struct ContentService: Sendable {
             + data.peersChanged(features.peers(with: .release6), at: now)
     }
 
-    /// The command to copy a tree to other nodes; throws if too many are pending.
+    /// The command to copy a tree to other nodes; throws if too many copies are pending.
     package func copy(_ tree: BlobDigest, for owner: TreeCopies.Owner, copies: Int) throws(Refusal)
         -> TreeService.Command
     {

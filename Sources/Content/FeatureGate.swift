@@ -2,10 +2,10 @@ import Gossip
 package import Messaging
 package import Model
 
-/// Tracks the members that run an older version, and refuses features that any of them lacks.
+/// Tracks the nodes that run an older release, and refuses features that any of them lacks.
 ///
-/// Such a member would close and collect tasks that it does not understand. A dead member may
-/// return, so it counts until an operator declares it gone (forgets it).
+/// Otherwise an older node would close and collect tasks that it does not understand. A dead node
+/// may return, so it counts until an operator declares it gone (forgets it).
 package struct FeatureGate: Sendable {
     /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
     private static let keyPrefix: UInt8 = 16
@@ -20,14 +20,18 @@ package struct FeatureGate: Sendable {
     private var older: [MemberInfo] = []
     /// The highest feature level that every member supports.
     private var commonLevel: FeatureLevel
-    /// Each forgotten member's incarnation when it was forgotten; a higher one means it returned.
+    /// For each node that an operator declared gone, its incarnation at that time; a higher
+    /// incarnation means that the node has returned.
     private var forgotten: [NodeID: UInt64] = [:]
     /// The reachable peers that have `FeatureLevel.files`, in order of IDs.
     private(set) var peers: [NodeID] = []
-    /// The minimum feature level for joining nodes, even after the tasks that raised it are gone.
+    /// The lowest feature level with which a node may join.
+    ///
+    /// A task that needs a newer feature can raise it, and it stays raised after that task is gone.
     package private(set) var floor = FeatureLevel.initial
 
-    /// Restores the forgotten nodes and the minimum feature level for joining from disk.
+    /// Restores from disk the nodes that an operator declared gone, and the lowest feature level
+    /// with which a node may join.
     package init(level: FeatureLevel, restored: DurableImage) {
         self.level = level
         commonLevel = level
@@ -46,7 +50,8 @@ package struct FeatureGate: Sendable {
     /// Whether every member supports a feature level.
     package func isOpen(_ level: FeatureLevel) -> Bool { commonLevel >= level }
 
-    /// The reachable peers that support a feature level; empty if this node does not.
+    /// The reachable peers that support a feature level; empty if this node itself lacks that
+    /// level.
     package func peers(with level: FeatureLevel) -> [NodeID] {
         guard self.level >= level else { return [] }
         let lacking = Set(older.filter { $0.metadata.features < level }.map(\.id))
@@ -107,7 +112,8 @@ package struct FeatureGate: Sendable {
         return [.persist([.put(.identity, key: Self.pauseKey, value: [1])])]
     }
 
-    /// Records and broadcasts that an operator declared a node with an older version gone.
+    /// Records and broadcasts an operator's declaration that `node`, which runs an older release,
+    /// is gone for good.
     package mutating func forget(_ node: NodeID) -> [Action] {
         guard isEnabled, let member = older.first(where: { $0.id == node }) else { return [] }
         let message = BlobMessage.forgotten(node, incarnation: member.incarnation)
@@ -115,7 +121,8 @@ package struct FeatureGate: Sendable {
             + peers.map { .send(blobs: message, to: $0) }
     }
 
-    /// Records a peer's report that an operator declared a node with an older version gone.
+    /// Records a peer's report that an operator declared `node`, which runs an older release, gone
+    /// for good.
     package mutating func learnForgotten(_ node: NodeID, incarnation: UInt64) -> [Action] {
         guard older.contains(where: { $0.id == node }), forgotten[node] ?? 0 < incarnation
         else { return [] }

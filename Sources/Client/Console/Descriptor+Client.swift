@@ -16,7 +16,8 @@ extension Descriptor {
         try self.init(Glibc.open(path, O_RDONLY), to: "read \(path)")
     }
 
-    /// Keeps later files from getting the number of a closed standard stream.
+    /// Opens `/dev/null` on each closed standard stream, so that files opened later cannot get
+    /// descriptors 0 to 2.
     package static func fillStandardStreams() {
         for number: Int32 in 0...2 where fcntl(number, F_GETFD) < 0 {
             _ = Glibc.open("/dev/null", O_RDWR)

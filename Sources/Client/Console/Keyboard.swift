@@ -6,7 +6,8 @@ package enum Keyboard {
     /// Whether standard input is a terminal.
     package static var isPresent: Bool { isatty(0) == 1 }
 
-    /// Calls back with the result of each read, on a thread of its own, until the input ends.
+    /// Reads standard input on a new thread until it ends, and passes the text of each read to
+    /// `handler`.
     package static func listen(_ handler: @escaping @Sendable (String) -> Void) {
         guard isPresent else { return }
         // Ignore SIGTTIN, so that a read in the background doesn't stop the process.

@@ -4,11 +4,11 @@ import Glibc
 import OperatingSystem
 import Synchronization
 
-/// Keeps one line up to date on standard error if that is a terminal; elsewhere it writes nothing.
+/// A status line that is redrawn in place on standard error, if that is a terminal.
 ///
-/// One such line is shown at a time: the first to appear, until it is finished.
+/// Only one is shown at a time: the first to appear stays until it is finished.
 package final class LiveLine: Sendable {
-    /// How long work runs before its line appears: short work shows none.
+    /// The delay before the line appears, so that quick operations show no line.
     private static let delay: DispatchTimeInterval = .milliseconds(400)
     private static let interval: DispatchTimeInterval = .milliseconds(200)
     private static let erase = "\r\u{1B}[K"
@@ -18,7 +18,8 @@ package final class LiveLine: Sendable {
         var drawn: String?
         /// The line that currently owns the display.
         weak var owner: LiveLine?
-        /// Whether the last output lacks a newline, so that a redraw would erase it.
+        /// Whether the last output ended without a newline, in which case a redraw would erase that
+        /// partial line.
         var isLineOpen = false
 
         mutating func draw(_ text: String) {

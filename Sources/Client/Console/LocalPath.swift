@@ -16,7 +16,7 @@ package struct LocalPath {
         path = text.isAbsolutePath || text.isEmpty || folder == "." ? text : "\(folder)/\(text)"
     }
 
-    /// The folder in the XDG variable `name`, or else the default, `usual`, below `$HOME`.
+    /// The folder in the XDG variable `name`; defaults to the path `usual` below `$HOME`.
     package static func base(_ name: String, or usual: String, _ variables: [String: String])
         -> String?
     {
@@ -71,7 +71,7 @@ package struct LocalPath {
             }
     }
 
-    /// The relative path that leads from a folder to this absolute one.
+    /// The relative path from `folder` to this path, which must be absolute.
     package func way(from folder: String) -> String {
         let (own, other) = (names, LocalPath(folder).names)
         let shared = zip(own, other).prefix { $0 == $1 }.count

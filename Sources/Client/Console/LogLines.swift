@@ -9,7 +9,8 @@ package struct LogLines {
     private var stamps: LineTimestamper?
     private let isTagged: Bool
     private let urgentRank: Int?
-    /// The mergers of all ranks' lines: one for standard output, one for standard error.
+    /// Two buffers that interleave the lines of all ranks: for standard output, then for standard
+    /// error.
     private var merged = [RankLines(), RankLines()]
 
     /// Creates a formatter; `urgentRank` is not line-buffered, so that its prompts appear.

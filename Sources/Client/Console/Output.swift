@@ -11,13 +11,14 @@ package enum Output {
     /// The first failure to write a result or a task's output; the client's own notices don't count.
     package static var failure: WriteFailure? { firstFailure.withLock { $0 } }
 
-    /// Writes bytes as they are.
+    /// Writes bytes without escaping them.
     ///
-    /// - Returns: Why not all of them were written, if so.
+    /// - Returns: The failure, or `nil` if all bytes were written.
     @discardableResult package static func write(
         _ bytes: some Collection<UInt8>, to descriptor: Int32
     ) -> WriteFailure? {
-        // Another program that shares the stream, such as sshd, may have made it non-blocking.
+        // Wait if the write would block: a program that shares the stream, such as sshd, may have
+        // made the stream non-blocking.
         if Descriptor(borrowing: descriptor).write(bytes, waits: true) { return nil }
         return WriteFailure(descriptor: descriptor, code: errno)
     }
@@ -40,7 +41,8 @@ package enum Output {
         return poll(&entry, 1, 0) > 0 && entry.revents & Int16(POLLHUP) != 0
     }
 
-    /// Writes one line with its control characters escaped; a failure is reported at the exit.
+    /// Writes one line with its control characters escaped; a failed write is reported when the
+    /// client exits.
     package static func line(_ text: String) { try? line(text, isFollowed: false) }
 
     /// Writes each text as one line, with its control characters escaped.

@@ -36,7 +36,8 @@ package struct ProgressLine {
         return String((parts + [figures]).joined(separator: " ").prefix(max(0, columns - 1)))
     }
 
-    /// An estimate such as `0:04 left`; `nil` if it has passed or is too long.
+    /// Formats the remaining time, as in `0:04 left`; `nil` if `seconds` is not positive, or is too
+    /// large.
     package static func timeLeft(_ seconds: Double) -> String? {
         guard seconds > 0, seconds.rounded(.up) < secondsLeftMax else { return nil }
         return "\(clock(Int(seconds.rounded(.up)))) left"

@@ -5,7 +5,7 @@ package enum Screen {
     /// The width of a terminal that does not report one.
     private static let defaultColumns = 80
 
-    /// The scalars that terminals show two columns wide, apart from emoji: East Asian scripts.
+    /// The East Asian Unicode scalars that terminals show two columns wide; emoji are not listed.
     private static let wideScalars: [ClosedRange<UInt32>] = [
         0x1100...0x115F, 0x2E80...0xA4CF, 0xAC00...0xD7A3, 0xF900...0xFAFF, 0xFE30...0xFE6F,
         0xFF00...0xFF60, 0xFFE0...0xFFE6, 0x20000...0x3FFFD,

@@ -15,7 +15,8 @@ package enum SignalSources {
         }
     }
 
-    /// Calls `handler` for each signal; the default action is off once this returns.
+    /// Calls `handler` each time signal `number` arrives; the signal's default action is disabled
+    /// before this returns.
     package static func begin(
         _ number: Int32, _ handler: @escaping @Sendable () -> Void
     ) -> any DispatchSourceSignal {

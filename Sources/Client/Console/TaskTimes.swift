@@ -26,7 +26,7 @@ extension WallTime {
     }
 }
 
-/// Durations for people; a negative one, from clocks that differ, is shown as zero.
+/// Formats durations for display; a negative duration, caused by clock skew, is shown as zero.
 package enum DurationText {
     private static let units: [(symbol: String, seconds: Int64)] = [
         ("d", 86_400), ("h", 3_600), ("m", 60), ("s", 1),

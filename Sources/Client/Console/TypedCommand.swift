@@ -40,7 +40,8 @@ package struct TypedCommand: Sendable {
         let pairs = settings().compactMap(\.keyAndValue).filter {
             $0.key.allSatisfy { $0.isLetter || $0.isNumber || $0 == "_" }
         }
-        // A hint may end up in a log, so show a secret as `${NAME:?}`, not as its value.
+        // A suggested command may end up in a log, so show a secret as `${NAME:?}`, not as its
+        // value.
         let words = zip([""] + invocation, invocation).map { before, word in
             let flag = ["--env=", "-e="].first(where: word.hasPrefix) ?? ""
             guard !flag.isEmpty || ["-e", "--env"].contains(before),

@@ -93,8 +93,9 @@ struct ClusterDownCommand: ParsableCommand {
         let gone = hosts.filter { $0.failure == nil || force && $0.facts == nil }
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
-            // If a removed host ran a node of this cluster, also forget its saved entries under
-            // other user names. Otherwise keep them: those users may run their own nodes there.
+            // If a removed host ran a node of this cluster, also forget saved logins to that host
+            // under other user names. Otherwise keep those logins: their users may run their own
+            // nodes there.
             return !gone.contains {
                 $0.host == host
                     || $0.report?.cluster != nil && $0.host.host == host?.host

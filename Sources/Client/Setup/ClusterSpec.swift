@@ -77,10 +77,10 @@ struct ClusterSpec {
         }
     }
 
-    /// Appends the `--set NAME+=VALUE` values to a host's options.
+    /// Applies each `--set NAME+=VALUE` to a host's options.
     ///
-    /// Each extends the values that the user requested, or else the host's current ones in
-    /// `present`.
+    /// The value is appended to the list that the user requested for the option, or else to the
+    /// host's current list in `present`.
     mutating func extend(_ present: HostOptions, of host: SSHHost) {
         for (option, added) in additions {
             let old = options(of: host)[option] ?? present[option] ?? []
@@ -91,7 +91,8 @@ struct ClusterSpec {
 
     /// Validates each setting; `objection` returns the daemon's error for it, if any.
     func check(by objection: (Setting) throws -> String?) throws {
-        // Pass each `+=` value twice: the daemon refuses that unless the option is a list.
+        // Check that `+=` is used only on list options by passing each value twice, which the
+        // daemon refuses for other options.
         let added = additions.map { Setting(option: $0, values: $1 + $1, place: "--set") }
         for setting in settings + added {
             if let cause = try objection(setting) {

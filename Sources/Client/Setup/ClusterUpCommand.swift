@@ -153,7 +153,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
                 + "input, and MPICH or srun steps between nodes")
     }
 
-    /// Warns of hosts that lack this machine's Python version, which its virtual environments need.
+    /// Warns about hosts that lack the Python version needed by this machine's virtual
+    /// environments.
     private static func warnOfPython(_ hosts: HostGroup) {
         guard let found = Programs.locate("python3"), case let path = Files.realPath(found),
             let python = SystemPython(path: path)

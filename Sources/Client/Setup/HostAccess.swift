@@ -46,7 +46,8 @@ struct HostAccess {
             }
             if installs { session.failure = facts.obstacle }
         }
-        // Apply `--rootless` only to hosts the user listed; elsewhere it would hide root's nodes.
+        // Apply `--rootless` only to hosts that the user listed; on other hosts it would hide nodes
+        // that run as root.
         let wantsRootless = wantsRootless && known.isEmpty
         let mayObserve = onlyLooks && givenPassword == nil
         group.each { session in

@@ -32,7 +32,9 @@ final class HostLogins {
         }
     }
 
-    /// Logs in once to a jump host that prompts; if that login can't be shared, each host prompts.
+    /// Opens one shared login to a jump host that prompts the user.
+    ///
+    /// If the login can't be shared, the user is prompted for each host behind the jump host.
     private func pass(gatewayOf scout: HostSession, among group: HostGroup) {
         guard let gateway = scout.gateway, let refusal = scout.refusal else { return }
         let behind = group.filter { $0.gateway == gateway }

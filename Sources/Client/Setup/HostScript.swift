@@ -4,9 +4,13 @@ import ControlAPI
 ///
 /// Each becomes one line for a POSIX `sh`. Only numbers and a build's name are inserted unquoted.
 enum HostScript {
-    /// The prefix of each command sent, so that a password left unread by sudo is never executed.
+    /// The prefix of each command sent to a host.
+    ///
+    /// The host runs only lines with this prefix, so a password that sudo left unread is never
+    /// executed.
     static let tag = "magpie-run:"
-    /// The command that runs input lines that start with `tag`; valid in every login shell.
+    /// A command that reads standard input and runs each line starting with `tag`; its syntax is
+    /// valid in every login shell.
     static let shell =
         #"sh -c 'while read -r tag line; do case $tag in \#(tag)) eval "$line";; esac; done'"#
 
@@ -30,8 +34,9 @@ enum HostScript {
         [ ! -e ~/.local/lib/magpie/hosts/\#(hostName) ] || echo own-files=yes
         """#
 
-    /// A script that succeeds if sudo needs no password; otherwise `sudo -v` shows if one would
-    /// work.
+    /// A script that succeeds if sudo needs no password.
+    ///
+    /// If it fails, the output of `sudo -v` shows whether the user may use sudo with a password.
     static let sudoState = "sudo -n sh -c : 2>/dev/null || { sudo -n -v; false; }"
     /// A script that tests a sudo password read from standard input.
     ///
@@ -56,7 +61,8 @@ enum HostScript {
         #"build=$base/builds/\#(build); [ -e "$build/BUILD" ]"#
     }
 
-    /// A script that selects a build on the host, preferably its node's; fails if there is none.
+    /// A script that selects an installed build, preferring the one that the host's node uses; it
+    /// fails if no build is installed.
     static let chooseAny = #"""
         for build in "$base/hosts/$host/build" "$base"/builds/*; do
             [ ! -e "$build/BUILD" ] || break;
@@ -64,7 +70,8 @@ enum HostScript {
         [ -e "$build/BUILD" ]
         """#
 
-    /// A script that selects the build of root's node; it fails if that is too old for `observe`.
+    /// A script that sets `build` to the build that root installed on the host, and fails if that
+    /// build is too old for `observe`.
     static let chooseObserver = #"""
         build=/opt/magpie/hosts/local/build; echo '{"dial":{"_0":[]}}' | "$build/daemon" host agent
         """#
@@ -118,7 +125,8 @@ enum HostScript {
         return #""$build/daemon" host agent -- "# + words.joined(separator: " ")
     }
 
-    /// A script that removes this host's files, and the programs unless another host shares them.
+    /// A script that removes this host's Magpie files, including the programs unless another host
+    /// shares those.
     static let uninstall = #"""
         rm -rf "$base/hosts/$host" && {
             [ -n "$(find "$base/hosts" -mindepth 2 ! -name lock 2>/dev/null)" ] || {

@@ -73,7 +73,8 @@ final class HostSession: @unchecked Sendable {
         try settle(isRoot: false)
     }
 
-    /// Inspects a node that root runs, without sudo; returns `false` if its build is too old.
+    /// Inspects, without sudo, a node that runs as root; returns `false` if the node's build is too
+    /// old for that.
     private func observe() throws -> Bool {
         guard try shell.run(HostScript.chooseObserver).succeeded else { return false }
         isRoot = true

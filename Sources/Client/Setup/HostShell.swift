@@ -30,7 +30,7 @@ struct HostShell {
 
     /// Logs in; `settings` override the default ssh options.
     ///
-    /// - Throws: `SSHRefusal` where a prompt might have helped.
+    /// - Throws: `SSHRefusal` if the login failed, but might succeed if ssh could prompt the user.
     init(_ host: SSHHost, _ prompts: SSHPrompts, settings: [String]) throws {
         self.host = host
         ssh = try ChildProcess(
@@ -75,7 +75,8 @@ struct HostShell {
             let line = try line(&notice)
             if let step: String = HostLine.decode(line) { notice = WaitNotice(for: step) }
             if let reply: HostReply = HostLine.decode(line) { return reply }
-            // The agent died. Exit the shell, so that the next read throws with its stderr.
+            // The remote agent died. Exit the shell, so that the next read throws an error that
+            // includes the agent's stderr.
             if line.hasPrefix(Self.end) { try ssh.send("\(HostScript.tag) exit") }
         }
     }
@@ -103,7 +104,7 @@ struct HostShell {
 
     /// Waits for the remote command to finish, printing "waiting for `subject`" notices.
     ///
-    /// A `nil` subject prints nothing, for when ssh may be prompting.
+    /// Pass `nil` to suppress the notices while ssh may be prompting the user.
     private func outcome(awaiting subject: String?, within time: Duration = ChildProcess.silenceMax)
         throws -> Outcome
     {

@@ -2,8 +2,10 @@ import ControlAPI
 
 /// The daemon options that a new host inherits from the cluster's existing nodes.
 enum InheritedOptions {
-    /// The options that a new host inherits: those that `client health` compares between nodes,
-    /// except per-host ones (`shared-dir`).
+    /// The options that a new host inherits from the cluster.
+    ///
+    /// They are the options that `client health` compares between nodes, except the per-host
+    /// `shared-dir`.
     private static let names: Set = [
         "allow-cap", "allow-host-network", "allow-outbound-network", "allow-volume",
         "default-network", "default-on-partition", "default-registry", "log-max", "retain",
@@ -13,7 +15,8 @@ enum InheritedOptions {
     /// The daemon options that all of the cluster's nodes share, and that `joiner` has not set.
     static func among(_ reports: [HostReport], for joiner: HostReport) -> HostOptions {
         let members = reports.filter { $0.cluster != nil }
-        // Skip options that differ between nodes per `client health`, which sees all nodes.
+        // Skip the options that `client health` reports as differing between nodes; its check
+        // covers the whole cluster.
         let mixed = members.flatMap { $0.health?.findings ?? [] }.compactMap(\.option)
         return (members.first?.options ?? [:]).filter { name, values in
             names.contains(name) && !mixed.contains(name) && joiner.options?[name] == nil

@@ -5,12 +5,13 @@ import Synchronization
 
 /// Checks that the hosts can connect to each other's nodes, so that results can come back.
 struct NetworkCheck {
-    /// The hosts to check, whose `daemon host agent` is from the build being installed.
+    /// The hosts to check; each runs the `daemon host agent` of the build being installed.
     let hosts: HostGroup
 
     private static let codes: Set = ["port_closed", "rank_ports_closed"]
 
-    /// Probes each node from another host, and maps its ID to its closed ports (`nil` if none).
+    /// Probes each node from another host, and returns the closed ports by node ID (`nil` if all
+    /// are open).
     func closedPorts() -> [String: String?] {
         let running = hosts.filter { $0.failure == nil && $0.report?.node != nil }
         let targets = running.compactMap(\.report)
@@ -33,7 +34,8 @@ struct NetworkCheck {
         return found.withLock { $0 }
     }
 
-    /// Whether the nodes have detected the same closed ports, and so place tasks accordingly.
+    /// Whether the nodes themselves have detected the ports in `closed`, so that task placement
+    /// takes them into account.
     static func agree(_ reports: [HostReport], with closed: [String: String?]) -> Bool {
         reports.allSatisfy { report in
             report.members.allSatisfy { member in

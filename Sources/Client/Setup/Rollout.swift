@@ -69,7 +69,8 @@ struct Rollout {
     private func addNodes() {
         let joiners = due(.join)
         guard !joiners.isEmpty else { return }
-        // Inspect again: the bootstrap node may now occupy a shared data directory.
+        // Inspect the joining hosts again: if they share a file system with the first node, it may
+        // now be using their data directory.
         joiners.inspect(for: spec, locks: false)
         let members = (hosts + others).filter { $0.report?.hasQuorum == true }
         for sponsor in members.filter({ $0.report?.node.map(NetworkCheck.isClosed) == false })

@@ -9,10 +9,14 @@ import OperatingSystem
 final class SharedGateway {
     private let folder: String
 
-    /// How long the shared ssh login may be idle, as while the user answers other hosts' prompts.
+    /// How long the shared ssh login may be idle, for example while the user answers other hosts'
+    /// prompts.
     private static let idleSecondsMax = 60
 
-    /// Logs in, with prompts; `nil` for a `ProxyCommand`, or if the user has a control master.
+    /// Logs in to the jump host, letting ssh prompt the user.
+    ///
+    /// Returns `nil` if the gateway is a `ProxyCommand`, or if the user has configured an ssh
+    /// control master for it.
     init?(_ gateway: Gateway) throws {
         guard case .jump(let route) = gateway else { return nil }
         let names = route.split(separator: ",").map(String.init)
@@ -44,7 +48,8 @@ final class SharedGateway {
         Files.remove(folder)
     }
 
-    /// The ssh options to reuse the shared login; if it is gone, ssh fails instead of logging in.
+    /// The ssh options that reuse the shared login; if that connection has closed, ssh fails
+    /// instead of logging in again.
     var settings: [String] {
         [
             "ProxyCommand=ssh -S \(socket) -o ControlMaster=no -o ProxyCommand=false -W '[%h]:%p' jump"

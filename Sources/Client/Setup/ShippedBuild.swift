@@ -12,7 +12,8 @@ final class ShippedBuild: Sendable {
     private let folder: String
     private let packed = Mutex<[[UInt8]]>([])
 
-    /// The build in a folder or an unpacked archive; by default, the one that this client is part of.
+    /// Finds the portable build in `chosen`, a folder or an unpacked archive; by default, this
+    /// client's own build.
     init(_ chosen: String?) throws {
         let own = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
             .deletingLastPathComponent()
@@ -50,7 +51,7 @@ final class ShippedBuild: Sendable {
     /// The build's folder as two tar archives, which are packed when first needed.
     ///
     /// The first contains the build's own zstd, which unpacks the second. Hosts may have only gzip,
-    /// which would take up most of the run time of `client cluster up`.
+    /// which is so slow that it would dominate the run time of `client cluster up`.
     func archives() throws -> [[UInt8]] {
         try packed.withLock { packed in
             if packed.isEmpty {

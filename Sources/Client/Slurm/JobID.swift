@@ -15,7 +15,8 @@ struct JobID: Hashable, Sendable {
 
     /// The range from which new job numbers are drawn.
     ///
-    /// The numbers are short, and until the year 2109 none is the hexadecimal prefix of a task ID.
+    /// The numbers are short, and their hexadecimal form cannot match the start of a task ID until
+    /// the year 2109.
     private static let drawn = 0x040_0000...9_999_999
     /// How many random job numbers are tried in search of an unused one.
     private static let drawsMax = 32
@@ -24,7 +25,8 @@ struct JobID: Hashable, Sendable {
 
     /// Parses a job ID; a step's ID, such as `81234.batch`, stands for its job.
     init(_ text: String) throws {
-        // In an array member, replace its own `SLURM_JOB_ID` by a name like `81234_7`.
+        // If this process runs in an array member and `text` is that member's `SLURM_JOB_ID`,
+        // convert it to the form `81234_7`.
         let text =
             JobSite.current.flatMap {
                 $0.id == text && $0.variables["SLURM_ARRAY_JOB_ID"] != text ? $0.memberName : nil
@@ -61,7 +63,8 @@ struct JobID: Hashable, Sendable {
     /// - Throws: `ServerError` that names the tasks, if there are several.
     func task(_ connection: Connection) async throws -> TaskView? {
         guard suffix.count == JobNumber.digitCount else { return nil }
-        // Verify the job number: the node also matches the digits as the prefix of a task ID.
+        // Verify the job number, since the node may have matched the digits as a task ID's prefix
+        // instead of its suffix.
         return try await connection.task(ifKept: suffix).flatMap {
             JobNumber.of($0.id) == number ? $0 : nil
         }

@@ -88,7 +88,8 @@ extension SlurmTool {
     }
 }
 
-/// `sacctmgr list` and `sshare`: an empty list, which tells workflow tools that any account will do.
+/// `sacctmgr list` and `sshare`: both print an empty list, which tells workflow tools that any
+/// account is accepted.
 struct AccountList: SlurmProgram {
     static let options = SlurmOption.list(
         "noheader,n associations,s parsable,p parsable2,P Users,U users,u= format,o=")

@@ -14,8 +14,8 @@ enum NodeTimer: Sendable {
 
 /// Performs the components' actions, and feeds events to the protocols.
 ///
-/// These functions and `drainEffects` are recursive. Left alone, the optimiser inlines them many
-/// levels deep, which triples the module's compile time and makes stack frames of 120 KiB.
+/// These functions and `drainEffects` are recursive. Unless prevented, the optimiser inlines them
+/// many levels deep, which triples the module's compile time and makes stack frames of 120 KiB.
 extension Node {
     mutating func perform(_ actions: [CommonAction]) { for action in actions { perform(action) } }
 

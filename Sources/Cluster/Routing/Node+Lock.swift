@@ -181,7 +181,7 @@ extension Node {
         broadcast([PeerMessage.gone(node, highest).encoded])
     }
 
-    /// As the leader, gives up the paused attempts whose patience is over.
+    /// If this node is the leader, drops the claims of paused attempts whose patience has run out.
     mutating func dropPausedClaims() {
         guard lock.isLeader, content.features.floor >= .release5 else { return }
         let drops = Patience(table, membership, lock, clock.wall)

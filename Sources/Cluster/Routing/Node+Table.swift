@@ -60,7 +60,8 @@ extension Node {
         emit(.observe(.taskChanged(task)))
     }
 
-    /// Updates the indexes of trees, logs, verdicts and required features from a task's record.
+    /// Passes a task's record to the components that index it, such as those for trees, logs and
+    /// required features.
     private mutating func index(_ task: TaskID) {
         perform(content.trees.taskChanged(task, replica.table, at: now))
         content.folders.taskChanged(task, replica.table)

@@ -8,7 +8,8 @@ package struct NodeBoot: Sendable {
     var image: DurableImage
     /// The node's Ed25519 key pair, which the driver generates once.
     var key: NodeKey
-    /// The new key, if a key rotation began before the restart; the disk records if it finished.
+    /// The new key, if a key rotation began before the restart; the stored state tells whether the
+    /// rotation finished.
     package var nextKey: NodeKey?
     /// Identifies this run of the daemon; random at each start, and never loaded from disk.
     package var bootID: BootID
@@ -62,7 +63,7 @@ package struct NodeConfiguration: ReportSettings {
     package var advertise: PeerAddress
     /// What tasks may use of this machine.
     package var capacity: Resources
-    /// The devices that back the counted resources in `capacity`, one per unit.
+    /// The devices behind the named resources in `capacity`, such as one device for each GPU.
     package var devices: [Device] = []
     /// The machine's current faults, the most severe first.
     package var faults: [MachineFault] = []
@@ -80,7 +81,7 @@ package struct NodeConfiguration: ReportSettings {
     package var preemption = PreemptionTiming()
     /// How long an ended task is kept before it may be collected, unless it has its own retention.
     ///
-    /// An explicitly set value also applies to tasks with unfetched results.
+    /// Unlike the default, an explicitly set value also applies to tasks with unfetched results.
     package var retention = HistoryLimits.defaultRetention {
         didSet { history.awaitedRetention = nil }
     }
@@ -131,9 +132,9 @@ package struct NodeConfiguration: ReportSettings {
     ///
     /// The warning comes early enough to bootstrap another cluster.
     package var admittedWarned: Int = Membership.admittedMax / 4 * 3
-    /// Bytes that a later version would add to its records, for simulations of upgrades.
+    /// Bytes that a later release would append to its records, for simulating upgrades.
     ///
-    /// Empty in the current version. At most `UnknownFields.tailSizeBytesMax` bytes.
+    /// Empty in the current release. At most `UnknownFields.tailSizeBytesMax` bytes.
     package var newerFields: [UInt8] = []
     /// A deliberate membership bug that tests must catch.
     package var gossipMutation: GossipMutation?

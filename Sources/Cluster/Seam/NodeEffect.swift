@@ -7,9 +7,9 @@ package import Model
 /// The driver performs effects in order and decides nothing. What must wait for the disk is held
 /// back by the core until the ticket returns.
 package enum NodeEffect: Sendable {
-    /// Send bytes to another node; it may fail silently, and the core retries where needed.
+    /// Send bytes to another node; sending may fail silently, and the core retries where needed.
     ///
-    /// A stream's peer must authenticate as that node; `.none` accepts any key.
+    /// On a stream, the peer must authenticate with the given node ID, unless that ID is `.none`.
     case send([UInt8], to: PeerAddress, of: NodeID, via: Channel)
     /// Write to disk, all or nothing, then answer `persisted` or `persistFailed`.
     ///
@@ -21,14 +21,16 @@ package enum NodeEffect: Sendable {
     indirect case container(ContainerID, ContainerCommand)
     /// Set the time at which the guard kills or freezes the containers that need the lease.
     ///
-    /// This works even if the daemon fails. It must precede the creation of any such container.
+    /// The guard acts even if the daemon fails. It must be armed before any of these containers is
+    /// created.
     case armGuard(until: Instant)
-    /// Check that the guard has received its latest deadline; answer `guardConfirmed` only if that
-    /// is certain, or there is no guard.
+    /// Check that the guard has received its latest deadline.
+    ///
+    /// Answer `guardConfirmed` only if the guard certainly has it, or if there is no guard.
     indirect case confirmGuard(LeaseLimit)
     /// Read a local log, waiting up to the given time for output; always answered by `logRead`.
     case readLog(LogReadID, ContainerID, LogStart, waitAtMost: Duration)
-    /// Do something with the copy that this node keeps of another node's log.
+    /// Perform a command on this node's copy of a container log from another node.
     case logCopy(ContainerID, LogCopyCommand)
     /// Measure a local container's resource usage; always answered by `measured`.
     case measure(MeasureID, ContainerID)
@@ -36,7 +38,7 @@ package enum NodeEffect: Sendable {
     case image(ImageStoreCommand)
     /// Do something with this node's blob store.
     indirect case blobs(BlobCommand)
-    /// Run an exec session's command at a local container; always answered by `execAnswered`.
+    /// Perform an exec session's command on a local container; always answered by `execAnswered`.
     case execSession(ExecQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
     /// A key rotation is durable: replace the old key file, and renew the TLS identity.
     case keepKey(PublicKey)

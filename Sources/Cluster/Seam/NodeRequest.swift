@@ -14,8 +14,8 @@ package enum NodeRequest: Sendable {
     ///
     /// The chunk's status shows whether a node claimed it first.
     case cancelMember(ChunkID)
-    /// Cancel every open task and array that matches; answered by `canceled` once that is on this
-    /// node's disk.
+    /// Cancel every unfinished task and array that matches the filter; answered by `canceled` once
+    /// the cancellations are on this node's disk.
     case cancelMatching(TaskFilter, submitter: String? = nil)
     /// Add, change or remove a schedule.
     indirect case schedule(ScheduleRequest)
@@ -23,13 +23,14 @@ package enum NodeRequest: Sendable {
     case signal(TaskID, Int32)
     /// Read the log of a task's newest attempt, wherever it ran; answered by `log`.
     case readLog(TaskID, attempt: FencingToken?, from: LogStart, waitAtMost: Duration)
-    /// Read the log of an array's chunk, also after its row is gone; answered by `log`.
+    /// Read the log of an array's chunk, even after the chunk's row was collected; answered by
+    /// `log`.
     case readChunkLog(ChunkID, attempt: FencingToken?, from: LogStart, waitAtMost: Duration)
     /// Measure what a running task uses, wherever it runs; answered by `usage`.
     case stats(TaskID)
     /// Report what the tasks of each node use; answered at once by `nodeUse`.
     case nodeUse
-    /// Read what a node's tasks, or one of them, have used over time; answered by `useHistory`.
+    /// Read the resource usage history of one or all of a node's tasks; answered by `useHistory`.
     indirect case useHistory(NodeID, UseQuery)
     /// Open an exec or attach session to a running task, on any node; answered by `execSession`.
     case openExecSession(TaskID, ExecSessionTarget)
@@ -40,32 +41,34 @@ package enum NodeRequest: Sendable {
     /// Issue a join token with this lifetime and maximum number of uses (`nil`: unlimited);
     /// answered by `token` once its record is on disk.
     case issueToken(lifetime: Duration, usesMax: UInt32? = nil)
-    /// Revoke a join token by its name or a prefix; only the node that issued it can.
+    /// Revoke a join token by its name or a prefix; only the token's issuing node can do so.
     ///
-    /// It is answered by `accepted` once the revocation is on disk.
+    /// Answered by `accepted` once the revocation is on disk.
     case revokeToken(String)
     /// Leave the cluster gracefully: give back claims, tell the others; answered by `accepted`.
     case leave
     /// Declare a node gone for good, so its `--on-partition wait` tasks may run elsewhere.
     case forget(NodeID)
-    /// Evict a member, and with `isCascading` the nodes that it sponsored; answered by `evicted`
-    /// once this node sees the lock commit it.
+    /// Evict a node and, with `isCascading`, the nodes that it sponsored; answered by `evicted`
+    /// once this node sees that the lock has committed the eviction.
     case evict(NodeID, isCascading: Bool)
-    /// Replace the node's key with this one; answered by `accepted` once this node sees the lock
-    /// commit it.
+    /// Replace the node's key with the given key; answered by `accepted` once this node sees that
+    /// the lock has committed the change.
     case rotateKey(NodeKey)
     /// Force a new quorum on this node after a majority of voters is permanently lost.
     ///
     /// It is answered by `accepted` once it is on disk, and refused while a majority is alive.
     case recoverLock
-    /// Name a complete image in this node's store, or remove a name (`nil`); answered by `accepted`
-    /// once that is on this node's disk.
+    /// Give a name to an image that is fully stored on this node, or remove the name if the digest
+    /// is `nil`.
+    ///
+    /// Answered by `accepted` once the change is on this node's disk.
     case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64, by: CatalogAuthor? = nil)
-    /// Wait until a second node has this name and its image on disk; answered by `imageCopies`,
-    /// also if the copy stalls.
+    /// Wait until a second node has stored this image name and its image; answered by
+    /// `imageCopies`, even if copying stalls.
     case copyImage(ImageName)
-    /// Have other nodes store a tree that is stored here; answered by `treeCopies`, also if the
-    /// copy stalls.
+    /// Ask other nodes to copy a tree from this node; answered by `treeCopies`, even if copying
+    /// stalls.
     case copyTree(BlobDigest, ack: AckLevel)
     /// Find other nodes that store a tree; answered by `treeHolders`.
     case locateTree(BlobDigest)
@@ -75,8 +78,10 @@ package enum NodeRequest: Sendable {
     case listCopies([BlobDigest])
     /// Add or remove versions of a data set; answered by `accepted` once that is on this node's disk.
     indirect case changeData(DataChange)
-    /// Mark results as fetched or discarded; answered by `accepted` before the disk write, since a
-    /// lost mark only keeps the results longer.
+    /// Mark results as fetched or discarded.
+    ///
+    /// Answered by `accepted` before the disk write, since losing that write only means that the
+    /// results are kept longer.
     indirect case markResults(ResultMarking)
     /// Ask how full the members' blob stores are; answered by `stores`.
     case stores
@@ -84,8 +89,8 @@ package enum NodeRequest: Sendable {
     case snapshot(TaskID, path: String?)
     /// Have a node serve a kept folder's files without storing them; answered by `snapshot`.
     indirect case lend(ContainerID, holder: NodeID, path: String?)
-    /// Drain a member, resume it, or query its progress; answered by `drain` once the change is on
-    /// that member's disk.
+    /// Drain a node, resume it, or query the drain's progress; answered by `drain` once the change
+    /// is on that node's disk.
     indirect case drain(NodeID, DrainCommand)
     /// Set or unset limits of a submitter; answered by `accepted` once that is on this node's disk.
     case changeLimits(LimitChange)

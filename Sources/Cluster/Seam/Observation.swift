@@ -18,7 +18,7 @@ package enum Observation: Sendable {
     case claimDropped(ContainerID)
     /// The node stops one of its containers for another task.
     case preempted(Preemption)
-    /// An attempt of this node has passed a stage, which took this long.
+    /// An attempt on this node finished a stage in the given time.
     case stageEnded(AttemptStage, ContainerID, Duration)
     /// The node's lease ended before it was renewed: its containers are paused or killed.
     case leaseLapsed(SessionID)

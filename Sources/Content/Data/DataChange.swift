@@ -95,7 +95,8 @@ extension DataCatalog {
     {
         var spec = requested
         for (index, mount) in requested.data.enumerated() {
-            // A repeated submission keeps its first version, even if another was resolved since.
+            // A repeated submission keeps the data set version that it first resolved, even if the
+            // name now resolves to another version.
             let version = mount.tree == nil ? mount.version ?? "" : ""
             let first = known?.data.first {
                 $0.name == mount.name && $0.path == mount.path

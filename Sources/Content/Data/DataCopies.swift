@@ -1,6 +1,7 @@
 import Model
 
-/// Tracks this node's copies of data sets: their disk space, and which to evict when it runs short.
+/// Tracks this node's copies of data sets: how much disk space they use, and which to evict when
+/// space runs short.
 struct DataCopies: Sendable {
     /// Maps each retained version's tree digest to its data set's name.
     private var names: [BlobDigest: String] = [:]
@@ -30,8 +31,9 @@ struct DataCopies: Sendable {
         return names.compactMap { $0.value == name ? stored[$0.key]?.diskBytes : nil }.max() ?? 0
     }
 
-    /// Picks the least recently used version to evict, skipping those needed or picked since
-    /// `time`.
+    /// Picks the least recently used data set version to evict.
+    ///
+    /// It skips versions that are still needed, and those that it has already picked since `time`.
     mutating func takeSpare(
         _ stored: TreeRetention, _ index: TreeIndex, notOfferedSince time: Instant, at now: Instant
     ) -> BlobDigest? {

@@ -9,14 +9,15 @@ package struct DataReplica: Sendable {
     private let node: NodeID
     private var registers: RegisterReplica<DataCatalog>
     private var random: SeededGenerator
-    /// The next and the previous expiry time of a replaced version; the previous one detects a
-    /// clock that has gone back.
+    /// When a replaced version will next expire, and when one last expired.
+    ///
+    /// `lastExpiry` serves to detect a clock that was set back.
     private var nextExpiry, lastExpiry: WallTime?
     /// Whether rows have arrived since the last check for data sets with two current versions.
     private var hasNews = true
 
-    /// The granularity to which a displaced version's end time is rounded up, so that all nodes
-    /// write the same row.
+    /// The end time of a superseded data set version is rounded up to a multiple of this, so that
+    /// all nodes write the same row.
     private static let endStepMilliseconds: Int64 = 3_600_000
 
     /// Restores the catalog from disk, skipping undecodable rows, which other nodes have.
@@ -81,12 +82,13 @@ package struct DataReplica: Sendable {
         actions(for: registers.offerIfDue(at: now, using: &random), at: now)
     }
 
-    /// Retries failed writes, ends versions that lost to a concurrent `put`, and reports expiry.
+    /// Retries failed writes, marks versions that lost to a concurrent upload as no longer current,
+    /// and reports when versions expire.
     mutating func keepHouse(wall: WallTime, at now: Instant) -> [Action] {
         var result = actions(for: registers.retryWrites(), at: now)
         if hasNews {
-            // Mark versions that lost to a concurrent `put` as ended now, so that their 7-day
-            // retention starts after the partition.
+            // If a version lost to a concurrent upload, record the current time as its end, so that
+            // its 7-day retention starts only after the partition has healed.
             let step = Self.endStepMilliseconds
             let end = WallTime(
                 milliseconds: (DataVersion.bounded(wall).milliseconds / step + 1) * step)

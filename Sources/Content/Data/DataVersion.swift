@@ -4,7 +4,8 @@ package import Model
 package struct DataVersion: Hashable, Sendable {
     /// Why a version is no longer the current one; in a merge, the higher raw value wins.
     package enum Ending: UInt8, Sendable {
-        /// A later `put` superseded this version without knowing of it, as during a partition.
+        /// A later upload superseded this version on a node that had not seen it, such as during a
+        /// partition.
         case displaced = 1
         /// A later `client data put` replaced this version.
         case replaced = 2
@@ -22,7 +23,7 @@ package struct DataVersion: Hashable, Sendable {
     package var owner: String
     /// The node that received the upload.
     package var node: NodeID
-    /// When this version was uploaded, raised if needed to be after the previous version's time.
+    /// When this version was uploaded, adjusted if necessary to be later than the previous version.
     package var created: WallTime
     /// Why this is no longer the data set's current version; `nil` while it is.
     package var ending: Ending?
@@ -58,7 +59,7 @@ package struct DataVersion: Hashable, Sendable {
 
     /// Whether this row wins a merge with another row for the same version.
     ///
-    /// The later `put` wins, and then the higher `ending`.
+    /// The later upload wins; on a tie, the higher `ending` does.
     func supersedes(_ other: DataVersion) -> Bool {
         let own = (created, node, ending?.rawValue ?? 0, ended)
         let rival = (other.created, other.node, other.ending?.rawValue ?? 0, other.ended)

@@ -10,7 +10,8 @@ package struct FolderKeeper: Sendable {
     private struct Entry: Sendable {
         let folder: KeptFolder
         let found: Instant
-        /// The task or array whose collection deletes the folder; `nil` while the task is unknown.
+        /// The task or array that owns the folder, which is deleted when that owner is collected;
+        /// `nil` while the folder's task is unknown.
         var owner: TaskID?
     }
 
@@ -22,8 +23,9 @@ package struct FolderKeeper: Sendable {
     private let mutation: NodeMutation?
     private var shortage: FolderShortage
     private var entries: [TaskID: [FencingToken: Entry]] = [:]
-    /// The tasks with kept folders, keyed by the task or array whose collection deletes the
-    /// folders.
+    /// The tasks that have kept folders, grouped by the task or array that owns them.
+    ///
+    /// The folders are deleted when their owner is collected.
     private var owned: [TaskID: Set<TaskID>] = [:]
     private var changed: Set<TaskID> = []
     private var count = 0
@@ -99,7 +101,8 @@ package struct FolderKeeper: Sendable {
             return table.isStoring(id.task) && !table.isRefused(id.task) ? [] : drop(id)
         }
         guard !table.isGivenUp(record) else {
-            // Only the array's result page records the discard, so mark the chunk's row too.
+            // For a chunk, the discard is so far recorded only in the array's result page, so mark
+            // the chunk's row too.
             let marks: [Action] = [.markResults(ResultMarking(.discarded, of: id.task))]
             return [.noteFolder(id.task, .init(folder, .discarded))]
                 + (record.kind.isFolded ? marks : [])
@@ -130,7 +133,8 @@ package struct FolderKeeper: Sendable {
             row.outputs.failure == nil ? .deletesPartialFiles : .deletesUnstoredFiles)
     }
 
-    /// Records in the task that a folder is evicted; `review` deletes it once that is on disk.
+    /// Writes a folder's eviction into its task's record; `review` deletes the folder once the
+    /// record is on disk.
     private mutating func remove(_ folder: KeptFolder, _ table: TaskTable) -> [Action] {
         let id = folder.id
         let warning = Action.warning(

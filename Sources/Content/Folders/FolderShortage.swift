@@ -8,7 +8,7 @@ import Table
 struct FolderShortage: Sendable {
     /// The order of eviction.
     private enum Tier: Comparable {
-        /// The eviction tier of a folder whose task's results were fetched, or whose task has none.
+        /// The eviction tier for a folder whose task has no unfetched results.
         case released
         /// The folder is from an earlier attempt: the task has run again, or will.
         case earlier

@@ -7,8 +7,8 @@ package struct ImageEntry: Hashable, Sendable {
     package var digest: ImageDigest?
     /// The total size of the image's blobs, in bytes; for display.
     package var sizeBytes: UInt64
-    /// The entry's timestamp: wall-clock milliseconds, or the previous entry's plus 1 if that is
-    /// more.
+    /// The entry's timestamp: the larger of the wall-clock time in milliseconds and the previous
+    /// entry's timestamp plus 1.
     package var stamp: UInt64
     /// The node that made the change.
     package var node: NodeID
@@ -18,7 +18,8 @@ package struct ImageEntry: Hashable, Sendable {
     /// The highest valid timestamp of a catalog entry, so that increments cannot overflow.
     static let stampMax: UInt64 = 1 << 56
 
-    /// A total order over all entries of a name: by stamp, then by everything else.
+    /// Whether this entry is newer than `other`: compares timestamps, and breaks ties by the
+    /// remaining fields to give a total order.
     func isNewer(than other: ImageEntry) -> Bool {
         if stamp != other.stamp { return stamp > other.stamp }
         if node != other.node { return node > other.node }
@@ -27,15 +28,15 @@ package struct ImageEntry: Hashable, Sendable {
             return other.digest.map { digest > $0 } ?? true
         }
         if sizeBytes != other.sizeBytes { return sizeBytes > other.sizeBytes }
-        // Older nodes drop the owner, so prefer the copy that has one.
+        // Older nodes relay an entry without its owner, so prefer the copy that has an owner.
         guard let owner else { return false }
         return other.owner.map { owner > $0 } ?? true
     }
 }
 
-/// The names of images, on every node: a grow-only map of last-writer-wins registers.
+/// The image names, replicated on every node as a grow-only map of last-writer-wins registers.
 ///
-/// Removed names keep their entry, so that no late copy brings them back.
+/// A removed name keeps its entry, so that a delayed update cannot restore it.
 package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// An image name and its entry.
     package struct Row: Hashable, Sendable {

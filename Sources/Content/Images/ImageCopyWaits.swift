@@ -1,10 +1,11 @@
 import Messaging
 import Model
 
-/// The imports and pulls that wait until a second node has their image and its name on disk.
+/// Tracks image imports and pulls that wait for a second node to store the image and its name.
 ///
-/// Each wait polls the peers that should keep the image. Peers keep no state about it, so a lost
-/// message or a restarted peer costs one interval. A node of an earlier version never answers.
+/// Each wait polls the peers that should keep the image. Peers keep no state about a wait, so a
+/// lost message or a restarted peer costs only one polling interval. Nodes of older releases never
+/// answer.
 struct ImageCopyWaits: Sendable {
     private struct Wait: Sendable {
         let request: RequestID

@@ -1,11 +1,13 @@
 package import Model
 
-/// The state of an image transfer in messages, from a peer too old for `FeatureLevel.files`.
+/// The state of an image that is being received through peer messages, because the sender is too
+/// old for `FeatureLevel.files`.
 struct ChunkTransfer: Sendable {
     var parts: [ImagePart] = []
     /// The pending read request and its deadline.
     var question: (read: ImageReadID, deadline: Instant)?
-    /// How many times the store was checked for missing blobs while reading from this peer.
+    /// How many times this fetch has checked the local store for missing blobs while reading from
+    /// this peer.
     var rounds = 0
     /// How much the current source has sent, in bytes.
     var receivedBytes: UInt64 = 0
@@ -26,7 +28,8 @@ struct ChunkTransfer: Sendable {
 extension ImageReplica {
     // MARK: Fetching
 
-    /// Queues an image's fetch; `isNeeded` means that it is awaited, and not just a replica.
+    /// Queues an image's fetch; `isNeeded` means that a task or client waits for the image, so the
+    /// fetch is not just for replication.
     mutating func fetch(_ digest: ImageDigest, isNeeded: Bool, emit: (ImageEffect) -> Void) {
         let isNew = fetches[.image(digest)] == nil
         if fetches.add(.image(digest), isNeeded: isNeeded) {

@@ -13,7 +13,9 @@ enum ImageMessage {
     case ask(ImageReadID, ImageDigest, offset: UInt64)
     /// The requested bytes; `nil` if the sender does not have the blob.
     case answer(ImageReadID, ImageChunk?)
-    /// Store this name and its image, and report progress; repeated until it is done.
+    /// Asks the receiver to store an image and its name, and to report progress.
+    ///
+    /// The request is repeated until the copy is complete.
     case copy(ImageReadID, ImageCatalog.Row)
     /// Whether the sender has stored the image and its name, and how much it has fetched so far.
     case copied(ImageReadID, isDone: Bool, fetchedBytes: UInt64)

@@ -102,8 +102,8 @@ package struct ImageReplica: Sendable {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
-            // Sync image names at once, or a node that lacks a name might pull over an imported
-            // image.
+            // Sync image names at once, or a node that does not know an imported image's name might
+            // replace that image with a pulled one.
             perform(names.peersChanged(peers), emit: emit)
             abandonSilentSources(at: now)
             expectUpkeep(at: now)
@@ -250,7 +250,8 @@ package struct ImageReplica: Sendable {
         }
     }
 
-    /// Stores a name and its image for a peer that waits for a second copy, and reports progress.
+    /// Stores an image and its name at the request of a peer that waits for a second copy, and
+    /// reports progress to that peer.
     private mutating func copy(
         _ row: ImageCatalog.Row, for wait: ImageReadID, of peer: NodeID, at now: Instant,
         emit: (ImageEffect) -> Void

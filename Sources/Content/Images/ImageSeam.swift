@@ -26,7 +26,7 @@ package enum ImageStoreEvent: Hashable, Sendable {
 
 /// The result of writing a chunk from a peer.
 package enum ImageWriteResult: Hashable, Sendable {
-    /// The chunk is stored; `next` is the offset of the next one.
+    /// The piece of the image's blob was stored; `next` is the offset of the next piece.
     case stored(next: UInt64)
     /// The image's blob is complete, and matches its digest.
     case finished

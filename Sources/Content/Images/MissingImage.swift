@@ -2,9 +2,9 @@ package import Messaging
 package import Model
 package import Table
 
-/// Says that a task waits because its image cannot be fetched from any node.
+/// The messages for a task that waits because its image cannot be fetched from any node.
 ///
-/// The node that tried writes the cause into the attempt's row, so every node can show it.
+/// The node whose fetch failed writes the cause into the attempt's row, so every node can show it.
 package enum MissingImage {
     private static let remedy = "start a node that has it, or import or pull it again"
 
@@ -26,7 +26,8 @@ package enum MissingImage {
         wait(of: record, failures: failures).map { "\($0.reason); \(remedy)" }
     }
 
-    /// The total restart backoff after a task's latest attempts that failed for lack of its image.
+    /// The total time that a task has spent in restart backoff because its latest attempts could
+    /// not get its image.
     package static func backoffs(of record: TaskRecord) -> Duration {
         guard let image = record.spec.rootfs.imageDigest else { return .zero }
         let count = record.attempts.reversed().prefix { $0.started == nil }

@@ -2,7 +2,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// A message about file trees, between nodes with `FeatureLevel.files`; any may be lost.
+/// A message about file trees, between nodes with `FeatureLevel.files`; delivery is not guaranteed.
 package enum BlobMessage: Equatable {
     /// Which of these trees do you store?
     case query(UInt64, [BlobDigest])
@@ -16,7 +16,8 @@ package enum BlobMessage: Equatable {
     case snapshotQuery(SnapshotID, ContainerID, path: String?)
     /// The snapshot, or why there is none; `nil` while it is being taken.
     case snapshotAnswer(SnapshotID, Result<FileTree, Refusal>?)
-    /// An operator declared this node, which runs an older version, gone at this incarnation.
+    /// An operator declared that the given node, which runs an older release, is gone as of
+    /// `incarnation`.
     case forgotten(NodeID, incarnation: UInt64)
     /// Which checkpoints of this task do you know? Only for nodes with `FeatureLevel.release3`.
     case checkpointQuery(UInt64, TaskID)

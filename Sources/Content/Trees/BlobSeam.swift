@@ -17,12 +17,13 @@ package typealias SnapshotID = Serial<FileTree>
 /// The core decides which trees a node keeps and where it gets them. The driver moves the bytes, on
 /// connections and threads of their own, so that a transfer never delays the lock's messages.
 package enum BlobCommand: Hashable, Sendable {
-    /// Get the blobs that are missing here from one peer, verify them and sync them to disk.
+    /// Fetch the locally missing blobs from one peer, verify them and sync them to disk.
     ///
-    /// Always answered by `fetched`, also when the peer stalls. What has arrived is kept, so the next
-    /// fetch of the same root resumes.
+    /// Always answered by `fetched`, even if the peer stalls. Blobs that have arrived are kept, so
+    /// the next fetch of the same root resumes.
     case fetch(BlobRoot, from: BlobPeer)
-    /// Fetch an unfetched result or a data set from a peer, ignoring the store's default budget.
+    /// Copy a tree from a peer even if it exceeds the store's default budget; used for data sets
+    /// and for results that their owner has not downloaded.
     case fetchResult(BlobDigest, from: BlobPeer)
     /// Remove trees, except those stored again meanwhile (their `serial` differs).
     ///
@@ -38,7 +39,8 @@ package enum BlobCommand: Hashable, Sendable {
     case storeOutputs(ContainerID, TaskFiles?)
     /// Store a container's current files; answered by `snapshotTaken`.
     ///
-    /// Stores everything at or below `path` in `/work`, or without a path, the outputs so far.
+    /// It stores everything at or below `path` in `/work`. If `path` is `nil`, it stores the
+    /// outputs written so far.
     case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
     /// Serve a kept folder as a tree in place, using no space; answered by `snapshotTaken`.
     case lend(SnapshotID, ContainerID, TaskFiles, path: String?)
@@ -61,19 +63,23 @@ package enum BlobEvent: Hashable, Sendable {
     case stored(StoredTree)
     /// Trees turned out to be damaged, and no longer count as stored.
     case lost([BlobDigest])
-    /// A damaged tree; its intact blobs stay until it is dropped or repaired. Resent at startup.
+    /// Reports a damaged tree, and is repeated each time the daemon starts.
+    ///
+    /// The tree's intact blobs stay on disk until it is dropped or repaired.
     case damaged(StoredTree)
     /// A fetch has received this many bytes; sent a few times a second while it advances.
     case progress(BlobRoot, receivedBytes: UInt64)
     /// A fetch has ended.
     case fetched(BlobRoot, FetchResult)
-    /// How much space file trees take, and may take; sent when that has changed.
+    /// The space that file trees use, and their budget; sent when either changes.
     case usage(usedBytes: UInt64, budgetBytes: UInt64)
     /// How much room the disk has; sent every few seconds, and before each `usage`.
     case disk(DiskRoom)
     /// An attempt's outputs are on disk, as far as they could be stored.
     case outputsStored(ContainerID, AttemptOutputs)
-    /// An ended attempt's folder stays on disk until the core deletes it; sent again at each start.
+    /// Reports that an ended attempt's folder stays on disk until the core deletes it.
+    ///
+    /// The event is repeated each time the daemon starts.
     indirect case folderKept(KeptFolder)
     /// A snapshot is on disk, or was not taken.
     case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)

@@ -2,7 +2,8 @@ package import Model
 
 /// Timeouts and retention periods for file trees.
 package struct BlobTiming: Hashable, Sendable {
-    /// How long an unreferenced tree is kept, since its task may not have arrived yet.
+    /// How long an unreferenced tree is kept, since the record of the task that uses it may not
+    /// have arrived yet.
     package let unnamedGrace: Duration
     /// How long a tree is safe from eviction after it was stored, or promised to a peer.
     package let evictionGrace: Duration
@@ -10,7 +11,8 @@ package struct BlobTiming: Hashable, Sendable {
     ///
     /// A task that suddenly fills the disk is stopped, and its files deleted, within this time.
     package let shortageWait: Duration
-    /// How long the disk must be too full for any task before evicting kept folders with results.
+    /// How long the disk must be too full for any task before the node evicts kept folders that
+    /// hold results.
     package let fullDiskWait: Duration
     /// How long a replaced checkpoint is kept.
     let supersededGrace: Duration
@@ -20,7 +22,7 @@ package struct BlobTiming: Hashable, Sendable {
     package let inputsWait: Duration
     /// How long storing a task's files may take.
     package let storeWait: Duration
-    /// The timeout for storing an attempt's log when it has no files to store.
+    /// The timeout for storing the log of an attempt that has no output files.
     package let logStoreWait: Duration
     /// How long to wait for copies while no peer makes progress.
     let copyStall: Duration

@@ -48,7 +48,7 @@ package struct FetchQueue: Sendable {
     private var fetches: [BlobRoot: Fetch] = [:]
     private var needed: [BlobRoot] = []
     private var background: [BlobRoot] = []
-    /// The fetches that have a source, in the order in which they got it.
+    /// The fetches that have been assigned a source peer, in order of assignment.
     private(set) var active: [BlobRoot] = []
 
     /// How many fetches there are.
@@ -76,7 +76,7 @@ package struct FetchQueue: Sendable {
         return true
     }
 
-    /// Adds the sources that a fetch has not tried, and queues it for its turn.
+    /// Adds the source peers that a fetch has not tried yet, and queues the fetch.
     mutating func offer(_ sources: [NodeID], for root: BlobRoot) {
         guard var fetch = fetches[root] else { return }
         for source in sources where fetch.tried.count + fetch.untried.count < FetchQueue.sourcesMax

@@ -10,10 +10,11 @@ package enum MissingInputs {
         OutcomeReason.Cause.inputsMissing(cause).text
     }
 
-    /// A reason includes at most this many trailing characters of a folder's path.
+    /// The maximum length of a folder's path in a failure reason; a longer path keeps only its end.
     private static let pathLengthMax = 128
 
-    /// Prefixes `cause` with the missing tree's role, such as checkpoint; plain inputs get none.
+    /// Prefixes `cause` with the missing tree's role, such as "its checkpoint"; plain inputs get no
+    /// prefix.
     package static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
         if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
         if tree == spec.checkpoint?.start?.tree.digest { return "its checkpoint: \(cause)" }

@@ -7,8 +7,8 @@ package struct PartQuery: Equatable, Sendable {
     package var round: UInt64
     /// The rank's container.
     package var container: ContainerID
-    /// The digest of the rank's checkpoint files, which it must confirm as current; `nil` asks it
-    /// to read its checkpoint folder.
+    /// If set, asks the rank to confirm that its checkpoint files still have this digest; if `nil`,
+    /// asks the rank to read its checkpoint folder.
     package var part: BlobDigest?
 
     /// Makes a query.

@@ -1,15 +1,15 @@
 import Model
 
-/// Ranks members for a blob, in the same order on every node.
+/// Rendezvous hashing, which ranks nodes for storing a blob; every node computes the same order.
 ///
 /// Source: Thaler and Ravishankar, "Using name-based mappings to increase hit rates" (1998).
 enum Rendezvous {
-    /// The members in the order in which they should keep the blob.
+    /// Sorts the nodes by their priority for storing the blob, highest first.
     static func ranked(_ members: [NodeID], for digest: BlobDigest) -> [NodeID] {
         ranked(members, seed: digest.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) })
     }
 
-    /// The members in order of preference for storing the given node's trees.
+    /// Sorts the cluster's nodes by their priority for storing the trees of `node`.
     static func ranked(_ members: [NodeID], for node: NodeID) -> [NodeID] {
         ranked(members, seed: node.value.high &+ node.value.low)
     }

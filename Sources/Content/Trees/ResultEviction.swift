@@ -5,20 +5,21 @@ import Table
 /// Evicts unfetched results as a last resort to free space (decision 106).
 ///
 /// First it drops trees that a peer promises to keep, preferring those that a peer already has. If
-/// the shortage lasts, it removes last copies: schedules' older runs, then the largest. Each
-/// removal is first made durable in the task's record.
+/// the shortage lasts, it removes results that have no other copy: first those of schedules' older
+/// runs, then the largest. Each removal is first made durable in the task's record.
 struct ResultEviction: Sendable {
     /// Results with no other copy, whose removal is being recorded in the task table.
     private struct Removal: Sendable {
         var trees: [BlobDigest]
-        /// The table's change count that must be on disk before the trees are dropped; `nil` until
-        /// known.
+        /// How many of the task table's changes must be on disk before the trees are dropped; `nil`
+        /// until known.
         var changeCount: UInt64?
     }
 
     /// How many trees are handed over, or removed, in one step.
     private static let batchMax = 1_024
-    /// How many unreplicated trees are offered to peers before a last copy is removed.
+    /// How many unreplicated trees this node asks peers to take over before it resorts to deleting
+    /// a tree's last copy.
     private static let offersMax = 32
 
     private let node: NodeID
@@ -27,8 +28,8 @@ struct ResultEviction: Sendable {
     private var shortSince: Instant?
     /// The trees that peers were asked to keep, with no answer yet.
     private var handing: Set<BlobDigest> = []
-    /// The trees that peers were asked to keep in this space shortage, and how many had no known
-    /// replica.
+    /// The trees that peers were asked to keep during the current space shortage, and how many of
+    /// these trees had no known replica.
     private var offered: (trees: Set<BlobDigest>, unsharedCount: Int) = ([], 0)
     private var removal: Removal?
 
@@ -91,9 +92,10 @@ struct ResultEviction: Sendable {
         handing.remove(tree) != nil && isPromised
     }
 
-    /// Returns whether this node commits to keeping a tree for a peer, cancelling its eviction.
+    /// Decides whether to promise a peer that this node will keep a tree; a promise cancels the
+    /// tree's eviction here.
     ///
-    /// If two nodes hand a tree to each other, the first in rendezvous order keeps it.
+    /// If two nodes hand a tree to each other, the node that `Rendezvous` ranks first keeps it.
     mutating func promises(_ tree: BlobDigest, to peer: NodeID) -> Bool {
         guard !mutation.isOn(.dropsPromisedResults) else { return true }
         if handing.contains(tree), Rendezvous.ranked([node, peer], for: tree).first != node {

@@ -13,9 +13,11 @@ enum ScheduleResults {
     /// The most runs marked as outdated in one step.
     private static let batchMax = 256
 
-    /// Marks the oldest runs of the largest schedules as outdated until the rest fit in `limit`.
+    /// Marks runs as outdated until the schedules' unfetched results fit in `limit` and at least
+    /// `shortage` bytes are freed.
     ///
-    /// Each schedule keeps its newest run. At least `shortage` bytes are freed.
+    /// It starts with the oldest runs of the schedules that use the most space. Each schedule keeps
+    /// its newest run.
     static func bound(
         _ trees: [TreeRetention.Unfetched], toBytes limit: UInt64, shortage: UInt64 = 0,
         _ table: TaskTable

@@ -10,7 +10,8 @@ package struct DiskRoom: Hashable, Sendable {
     package var leastBytes: UInt64
     /// Evicting fewer bytes than this would not help tasks.
     package var significantBytes: UInt64
-    /// Whether the operator set the store's budget, so it also covers unfetched results.
+    /// Whether the operator set the store's budget, in which case unfetched results count against
+    /// it.
     package var isBudgetStrict: Bool
     /// Whether the disk has too few free inodes for a task.
     package var lacksInodes = false
@@ -46,7 +47,8 @@ package struct StoreRoom: Sendable {
     private static let sparePercent: UInt64 = 75
     /// The share of the budget for schedules' unfetched results.
     private static let schedulesPercent: UInt64 = 50
-    /// The most free space kept for tasks to write to, on top of the disk's minimum.
+    /// The upper bound on the disk space that is kept free for tasks' writes, in addition to the
+    /// disk's minimum free space.
     private static let workingBytesMax: UInt64 = 64 << 30
 
     /// The space that the trees take.
@@ -114,7 +116,8 @@ package struct StoreRoom: Sendable {
         return max(isNearlyFull ? budgetedBytes - share(StoreRoom.lowPercent) : 0, diskExcessBytes)
     }
 
-    /// How many bytes of other trees to evict as the disk fills, so unfetched results can stay.
+    /// How many bytes to evict from a filling disk to keep room for unfetched results; only other
+    /// trees are evicted.
     var diskExcessBytes: UInt64 {
         guard let disk, usedBytes >= disk.significantBytes else { return 0 }
         let working = working(disk, unfetchedBytes)
@@ -133,7 +136,8 @@ package struct StoreRoom: Sendable {
     func diskShortage(_ passing: Passing) -> UInt64 {
         guard let disk, unfetchedBytes >= disk.significantBytes else { return 0 }
         var free = disk.freeBytes + passing.evictableBytes
-        // Tasks that can run will end and free both copies of their inputs: stored and unpacked.
+        // If the disk has room to run tasks, count their inputs twice as free space: when a task
+        // ends, both the stored and the unpacked copy are freed.
         if disk.freeBytes >= disk.leastBytes { free += 2 * passing.pinnedBytes }
         if !isBelowFloor { free += passing.newBytes }
         let floor = [disk.floorBytes, disk.leastBytes].first { free + unfetchedBytes > $0 }

@@ -12,7 +12,8 @@ package struct StoreSurvey: Sendable {
 
     /// How long peers have to answer; a silent one is left out.
     private static let answerWait: Duration = .milliseconds(500)
-    /// The most clients that may wait for one poll; further ones get the answers so far.
+    /// The maximum number of clients that wait for one poll of the peers; further clients get the
+    /// answers collected so far.
     private static let requestsMax = 1_024
 
     private var round: Round?

@@ -3,8 +3,9 @@ package import Model
 
 /// Replicates local file trees to peers, and waits until the copies are on disk.
 ///
-/// It asks as few peers as needed, plus one whenever a peer refuses, is silent or stalls. A peer
-/// answers when done; the request is resent to survive loss and to poll progress.
+/// It asks as few peers as needed, and one more whenever a peer refuses, is silent or stalls. A
+/// peer answers when it is done. The request is resent, both in case it was lost and to poll
+/// progress.
 package struct TreeCopies: Sendable {
     /// What the copy is for.
     package enum Owner: Sendable {
@@ -44,7 +45,8 @@ package struct TreeCopies: Sendable {
     static let countMax = 4_096
     /// How many extra peers one operation may ask, beyond the copies it needs.
     private static let sparePeersMax = 8
-    /// How often a peer's transfer may break off before it counts as a refusal.
+    /// How many times a peer's transfer may be interrupted before the peer is treated as having
+    /// refused the copy.
     private static let interruptionsMax = 3
     private static let pollInterval: Duration = .milliseconds(250)
     /// How long a peer may be silent before another one is asked as well.
@@ -153,8 +155,8 @@ package struct TreeCopies: Sendable {
 
     /// Orders peers by preference for storing a copy.
     ///
-    /// All of a node's large uploads and checkpoints prefer the same peers, so that their blobs are
-    /// reused.
+    /// The order is the same for all of a node's large uploads and checkpoints, so that peers can
+    /// reuse blobs that they already store.
     private func ranked(_ peers: [NodeID], for wait: Wait) -> [NodeID] {
         let hasVersions =
             switch wait.owner {

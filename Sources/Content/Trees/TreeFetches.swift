@@ -10,7 +10,7 @@ struct TreeFetches: Sendable {
 
     /// The requesters of one tree.
     private struct Demand: Sendable {
-        /// Whether this node wants the tree itself, and so looks for it on all peers.
+        /// Whether this node wants the tree for its own use, and so looks for it on all peers.
         var isOwn = false
         var askers: [Asker] = []
         var diskBytes: UInt64 = 0
@@ -32,7 +32,8 @@ struct TreeFetches: Sendable {
     /// The peer that a tree is being read from.
     func source(of tree: BlobDigest) -> NodeID? { queue[.tree(tree)]?.source }
 
-    /// This node wants a tree that it lacks; ends with `Action.treeArrived` or `.treeUnavailable`.
+    /// Starts fetching a tree for this node's own use; the fetch ends with `Action.treeArrived` or
+    /// `.treeUnavailable`.
     mutating func need(_ tree: BlobDigest, isNeeded: Bool, peers: [NodeID]) -> [Action] {
         let isNew = queue[.tree(tree)] == nil
         guard queue.add(.tree(tree), isNeeded: isNeeded) else {

@@ -60,7 +60,8 @@ package struct TreeIndex: Sendable {
     private var entries: [TaskID: Entry] = [:]
     /// The indexed chunks and result pages of each array.
     private var parts: [TaskID: Set<TaskID>] = [:]
-    /// Collected chunks that stay indexed until their result page arrives, by array and number.
+    /// The chunks that were garbage-collected but stay indexed until their result page arrives,
+    /// keyed by array and chunk number.
     private var unpaged: [TaskID: [Int: TaskID]] = [:]
     /// The tasks and arrays whose outputs an open task needs.
     private var needed: Set<TaskID> = []
@@ -73,7 +74,8 @@ package struct TreeIndex: Sendable {
     private var dataSets: Set<BlobDigest> = []
     /// How many times each submitter's records reference each tree.
     private var claims: [Claim: Int32] = [:]
-    /// The arrays with no known submitter, because their result pages arrived first.
+    /// The arrays whose submitter is not yet known, because their result pages arrived before their
+    /// record.
     private var unclaimed: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
     /// The trees whose unfetched status changed since `takeRerated`.

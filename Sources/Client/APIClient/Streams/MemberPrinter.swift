@@ -8,7 +8,7 @@ import Glibc
 /// It does not buffer a member's whole output. After a disconnect the node resends the chunk from
 /// its start, and the printer skips the bytes that it has already printed.
 package struct MemberPrinter {
-    /// Returns the prefix for each line of an array member; if `nil`, lines are not tagged.
+    /// Returns the prefix for each output line of an array member; if `nil`, lines are not tagged.
     package var tag: ((UInt32) throws -> String)?
     /// If set, prefixes each line with a timestamp.
     package var stamps: LineTimestamper?
@@ -77,7 +77,8 @@ package struct MemberPrinter {
     private mutating func finish(_ member: UInt32, _ end: MemberEndView) throws {
         for (isError, bytes) in stamps?.finish() ?? [] { try add(bytes, to: isError ? 1 : 0) }
         for (index, stream) in streams.enumerated() {
-            // Add a missing newline, except to unprefixed output in a file or pipe.
+            // Add a missing final newline, unless the output has no line prefixes and goes to a
+            // file or pipe.
             if stream.isLineOpen, stream.isTerminal || tag != nil || stamps != nil {
                 try add([Self.newline], to: index)
             }

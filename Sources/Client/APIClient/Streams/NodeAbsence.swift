@@ -26,9 +26,9 @@ struct NodeAbsence {
         Output.notice("\(loss); reconnecting")
     }
 
-    /// Retries a request until it returns a value, across disconnects and node restarts.
+    /// Retries `request` until it returns a value, across disconnects and node restarts.
     ///
-    /// `request` calls its argument whenever the node has sent something.
+    /// `request` is passed a callback, which it calls whenever the node sends data.
     static func outlasting<Value>(
         _ connection: Connection, task: String, _ request: (() -> Void) async throws -> Value?
     ) async throws -> Value {

@@ -8,7 +8,7 @@ package enum OutputTail {
     private static let shownCount = 10
     /// How many characters are shown of each end of a long line.
     private static let shownEdgeCount = 250
-    /// The log's idle timeout; a hint is not worth a long wait.
+    /// The idle timeout for reading the log; it is short because a hint is not worth a long wait.
     private static let logWaitMax: Duration = .seconds(5)
 
     /// The last output lines of a task, or of an array's first failed member; `nil` if unavailable.
@@ -18,7 +18,8 @@ package enum OutputTail {
         return try? await lines(of: task, rank: nil, node).joined(separator: "\n")
     }
 
-    /// Prints the log's last lines on standard error, if the task, a member or a rank failed.
+    /// Prints the log's last lines on standard error, if the task, an array member or a rank
+    /// failed.
     package static func show(for task: TaskView, _ connection: Connection) async {
         guard task.array.map({ $0.failedIndices != nil }) ?? (task.state == .failed) else { return }
         let failed = task.ranks?.filter { $0.state == .failed }

@@ -14,7 +14,8 @@ struct PendingInput {
     private let isTyped: Bool
     /// When the task was last seen queued or awaiting input; `nil` if not tracked.
     private var lastSign: ContinuousClock.Instant?
-    /// Whether an attach session was ever open; `isCutOff` says if its node was unreachable since.
+    /// Whether an attach session has ever been open; `isCutOff` says whether the node has been
+    /// unreachable since then.
     private var wasConnected = false
     private var isCutOff = false
 

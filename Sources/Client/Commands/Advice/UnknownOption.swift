@@ -8,7 +8,9 @@ import Foundation
 struct UnknownOption {
     /// The option as it was typed, without its value.
     private let flag: String
-    /// The option's value, or else the next argument, which may instead be the program to run.
+    /// The value attached to the option or, if there is none, the next argument.
+    ///
+    /// That argument may really be the program to run.
     private let value: String?
     /// The command's long options, without dashes.
     private let known: [String]
@@ -82,7 +84,8 @@ struct UnknownOption {
         {
             return "use \(replacement(by: own))"
         }
-        // `remedies` apply only to commands that submit a task; only those have `--cpus`.
+        // `remedies` apply only to commands that submit a task, which are recognized by their
+        // `--cpus` option.
         if known.contains("cpus"),
             let remedy = Self.remedies.first(where: { $0.value.contains(flag) })
         {

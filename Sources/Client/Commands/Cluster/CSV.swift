@@ -1,6 +1,6 @@
 import ControlAPI
 
-/// Comma-separated values that a spreadsheet reads as data.
+/// Writes comma-separated values, escaped so that a spreadsheet never evaluates them as formulas.
 ///
 /// Source: RFC 4180; OWASP, "CSV Injection".
 enum CSV {
@@ -12,7 +12,8 @@ enum CSV {
         cells.map { isNumber($0) ? $0 : field($0) }.joined(separator: ",") + "\r\n"
     }
 
-    /// A cell with control characters escaped, an apostrophe before a formula, and quotes if needed.
+    /// Formats a cell for CSV: escapes control characters, prefixes an apostrophe if it looks like
+    /// a spreadsheet formula, and quotes it if needed.
     private static func field(_ cell: String) -> String {
         var scalars = Array(TerminalText.escaped(cell).unicodeScalars)
         if scalars.first(where: { !$0.properties.isWhitespace }).map(formulaStarts.contains) == true

@@ -6,7 +6,10 @@ import Synchronization
 /// At the limit, the oldest connection without a session is closed. So another local user cannot
 /// lock the browser out by holding connections.
 final class BrowserConnections: Sendable {
-    /// The connection limit: half of a node's limit per address; a browser needs only six.
+    /// The maximum number of browser connections, which is half of what a node accepts from one
+    /// address.
+    ///
+    /// A browser needs only six.
     static let countMax = 128
 
     private struct Entry {
@@ -17,7 +20,8 @@ final class BrowserConnections: Sendable {
     /// The connections, oldest first; `nil` after `closeAll`.
     private let entries = Mutex<[Entry]?>([])
 
-    /// Tracks a connection; at the limit, closes it at once if all the others have sessions.
+    /// Tracks a new connection, or closes it at once if the limit is reached and all other
+    /// connections have sessions.
     func add(_ channel: any Channel) {
         let surplus = entries.withLock { entries -> (any Channel)? in
             entries?.append(Entry(channel: channel))

@@ -12,7 +12,8 @@ struct BrowserRequest: Sendable {
     var isTooLarge = false
 }
 
-/// Assembles one connection's HTTP requests, and closes it if a request is too slow to arrive.
+/// Assembles the HTTP requests of one connection, and closes the connection if a request arrives
+/// too slowly.
 ///
 /// NIO's pipelining handler, which precedes this handler, holds each request back until the
 /// previous one is answered.

@@ -6,7 +6,8 @@ import NIOHTTP1
 
 /// Writes the response to one request of a browser.
 struct BrowserResponse {
-    /// The node's response headers that are not relayed: hop-by-hop and access-granting ones.
+    /// The node's response headers that are not relayed to the browser: hop-by-hop headers, cookies
+    /// and authentication challenges.
     private static let droppedHeaders: Set = [
         "connection", "keep-alive", "transfer-encoding", "upgrade", "trailer", "set-cookie",
         "www-authenticate",
@@ -25,7 +26,8 @@ struct BrowserResponse {
     let request: HTTPRequestHead
     let channel: any Channel
 
-    /// Sends an error, as text if HTML is accepted and otherwise as API JSON, and closes.
+    /// Sends an error and closes the connection; the error is text if the request accepts HTML, and
+    /// otherwise API JSON.
     func refuse(_ refusal: DashboardGate.Refusal) async throws {
         if request.headers["accept"].contains(where: { $0.contains("text/html") }) {
             return try await finish(
@@ -42,9 +44,10 @@ struct BrowserResponse {
         try await finish(.seeOther, ["location": location, "set-cookie": cookie], ByteBuffer())
     }
 
-    /// Passes the node's response on, reading it no faster than the browser does.
+    /// Relays the node's response to the browser, reading no faster than the browser does.
     ///
-    /// - Throws: When either side breaks. The response is then incomplete, and the caller must close.
+    /// - Throws: If either connection fails. The response is then incomplete, and the caller must
+    ///   close the browser's connection.
     func relay(_ response: HTTPClientResponse, isData: Bool) async throws {
         let headers = response.headers.filter { header in
             let name = header.name.lowercased()

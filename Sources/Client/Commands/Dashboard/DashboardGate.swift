@@ -6,7 +6,7 @@ struct DashboardGate: Sendable {
     enum Verdict {
         /// Send this path and query to the node.
         case forward(String)
-        /// A link was redeemed: set the cookie, and redirect to the session.
+        /// A one-time login link was redeemed: set the cookie, and redirect to the session's page.
         case enter(location: String, cookie: String)
         case refuse(Refusal)
     }
@@ -119,7 +119,8 @@ struct DashboardGate: Sendable {
         }
     }
 
-    /// All values of the session cookie; a server on another port can add some of its own.
+    /// All values of the session cookie; there may be several, since a server on another port can
+    /// set a cookie of the same name.
     private static func cookies(of request: HTTPRequestHead) -> [Substring] {
         request.headers["cookie"].flatMap { $0.split(separator: ";") }.compactMap { pair in
             let parts = pair.drop { $0 == " " }.split(separator: "=", maxSplits: 1)

@@ -70,7 +70,8 @@ final class DashboardProxy: Sendable {
         connections.closeAll()
     }
 
-    /// Answers a connection's requests; when it closes, the request to the node is canceled.
+    /// Answers the requests on a browser connection; closing the connection cancels any pending
+    /// request to the node.
     private func serve(_ browser: Browser) async {
         await withDiscardingTaskGroup { group in
             group.addTask {

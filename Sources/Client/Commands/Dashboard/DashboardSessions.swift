@@ -62,7 +62,8 @@ struct DashboardSessions: Sendable {
         return session
     }
 
-    /// Whether the path and one of the cookies belong to the same session, which then counts as used.
+    /// Whether `path` and one of the cookies belong to the same session; if so, marks that session
+    /// as most recently used.
     mutating func admit(path: some StringProtocol, cookies: [Substring]) -> Bool {
         guard let index = sessions.firstIndex(where: { $0.path.matches(path) }),
             cookies.contains(where: sessions[index].cookie.matches)

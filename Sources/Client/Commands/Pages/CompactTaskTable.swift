@@ -4,19 +4,22 @@ import ControlAPI
 import Model
 import Submission
 
-/// The table of `client list` on a terminal: short IDs, ages and run times within its width.
+/// The table of `client list` on a terminal, with short IDs, ages and run times, fitted to the
+/// terminal's width.
 enum CompactTaskTable {
     private static let header = [
         "ID", "STATE", "AGE", "TIME", "SUBMITTER", "NODE", "NAME", "COMMAND",
     ]
     private static let (nameColumns, commandColumn) = (4...6, 7)
-    /// The width reserved for the command column; task names shrink to `nameWidthMin` to free it.
+    /// The width reserved for the command column; to make room, task names are shortened to as few
+    /// as `nameWidthMin` columns.
     private static let commandWidthWanted = 16
     private static let nameWidthMin = 9
     /// The length at which a command is truncated, since no terminal is wider.
     private static let commandLengthMax = 512
 
-    /// Shortens an ID to its last group, 48 random bits, since its start is a timestamp.
+    /// Shortens an ID to the 12 random hex digits after its last hyphen, since an ID starts with a
+    /// timestamp.
     ///
     /// Twelve digits without a hyphen can't be mistaken for an ID's prefix.
     static func shortID(_ id: String) -> String {

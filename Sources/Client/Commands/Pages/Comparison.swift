@@ -10,7 +10,8 @@ struct Comparison {
     /// One compared array member or task.
     struct Row {
         let task: TaskView
-        /// The ID of the task or array member; after a retry, it may refer to the original array.
+        /// The ID of the task or array member; in a retried array, this may be the member's ID in
+        /// the original array.
         let id: String
         let view: RowView
         /// The parameters: an array member's grid values or input entry, or a task's labels.
@@ -34,12 +35,14 @@ struct Comparison {
     private let files: [String]
     private var columns: [Column] = []
 
-    /// A notice about unreadable files lists up to this many causes per file, and rows per cause.
+    /// The maximum number of causes per file, and of rows per cause, in a notice about unreadable
+    /// files.
     private static let namedMax = 5
     /// The minimum width of the LAST LINE column.
     private static let lineColumnsMin = 20
 
-    /// Builds the columns; `files` are the result files read for each row, as the user typed them.
+    /// Builds the columns; `files` holds the paths, as the user typed them, of the result files
+    /// read for each row.
     init(_ rows: [Row], files: [String]) {
         (self.rows, self.files) = (rows, files)
         let values = rows.flatMap { $0.values.map(\.name) }.distinct.map { name in
@@ -120,7 +123,8 @@ struct Comparison {
     /// The IDs of the rows, in order.
     var ids: [String] { rows.map(\.id) }
 
-    /// One line for each file that some rows lack, and one if some output could not be read.
+    /// One notice for each result file that could not be read for some rows, plus one if any row's
+    /// log could not be read.
     var notices: [String] {
         let gaps = files.indices.map { file in
             summary(of: files[file]) { row in

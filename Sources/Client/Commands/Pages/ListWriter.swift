@@ -26,7 +26,8 @@ struct ListWriter {
         try add(alone.dropFirst("[\n".utf8.count).dropLast("\n]".utf8.count))
     }
 
-    /// Ends the JSON array; a list that broke off is left open, so that no parser accepts it.
+    /// Closes the JSON array; not called after a failure, so that no parser accepts the incomplete
+    /// list.
     mutating func closeArray() throws { try add((elementCount == 0 ? "[\n\n]\n" : "\n]\n").utf8) }
 
     mutating func flush() throws {

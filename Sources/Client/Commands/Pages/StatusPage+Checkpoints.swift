@@ -67,8 +67,9 @@ extension StatusPage {
 
     /// A command line that retries the task, and then cancels the original if it is unfinished.
     ///
-    /// The cancel comes last because it takes a checkpoint, which may evict the chosen one. The
-    /// result is `nil` for an array member that has not ended, or that succeeded.
+    /// The cancel comes last because it takes a new checkpoint, which may evict the checkpoint that
+    /// the retry should start from. The result is `nil` for an array member that has not ended, or
+    /// that succeeded.
     private func retryCommand(_ options: [String]) -> String? {
         guard task.member == nil || task.isTerminal && task.state != .complete else { return nil }
         return command("retry", options + [shortID])

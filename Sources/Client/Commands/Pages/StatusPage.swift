@@ -36,7 +36,7 @@ struct StatusPage {
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
     }
 
-    /// The page for scripts; it has lines about files only if the task has files.
+    /// The status page for piped output; it has lines about files only if the task has files.
     var linesForPipe: [String] {
         var lines = TaskTable.lines(of: [TaskTable.row(of: task, isWide: isWide)], isWide: isWide)
         if let runLine { lines.append(runLine.text) }
@@ -195,7 +195,8 @@ struct StatusPage {
 
     private static func cpu(_ usage: UsageView, over runTime: Duration?) -> String {
         let total = "\(UsageText.seconds(usage.cpuSeconds)) of CPU time"
-        // Omit the CPU average below one second: the container's startup would distort it.
+        // Omit the CPU average for a run shorter than a second: the container's startup would
+        // distort it.
         guard let runTime, runTime >= .seconds(1) else { return total }
         let average = usage.cpuSeconds / (runTime / .seconds(1))
         return String(format: "%.2f cores on average, ", average) + total
@@ -314,7 +315,8 @@ struct StatusPage {
         return "\(size), \(results.text)" + (until.map { "; kept until \($0)" } ?? "")
     }
 
-    /// Says that a checkpoint or chunk results were removed, unless the "outputs" line does.
+    /// A note that a checkpoint or chunk results were removed; `nil` if the "outputs" line already
+    /// says so.
     private var removalText: String? {
         guard task.outputs?.lost != true, task.ranks == nil, let results = task.results,
             results.kept?.isThere != false,

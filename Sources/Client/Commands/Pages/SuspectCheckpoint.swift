@@ -9,11 +9,12 @@ import Workspace
 struct SuspectCheckpoint {
     /// The attempt that resumed from the suspect checkpoint and failed.
     let attempt: Int
-    /// The checkpoint to roll back to, and its task; for a retry, that may be the original task.
+    /// The checkpoint to roll back to, and the task that has it, which for a retry may be the
+    /// original task.
     var earlier: (name: String, task: String)?
 
-    /// How many of the submitter's newest tasks with the same name are searched for the task that a
-    /// retry repeats.
+    /// How many tasks are searched to find a retry's original task; the search covers the
+    /// submitter's newest tasks with the same name.
     private static let searchedCountMax = 1_000
     /// The maximum number of tasks fetched to find which one took a checkpoint.
     ///
@@ -32,7 +33,10 @@ struct SuspectCheckpoint {
         earlier = task.previousCheckpoint?.name.map { ($0, task.id) }
     }
 
-    /// Finds a suspect checkpoint; if a retry inherited it, also searches the original task.
+    /// Finds a task's possibly corrupt checkpoint.
+    ///
+    /// If the task is a retry that inherited the checkpoint, searches the original task for an
+    /// earlier one to roll back to.
     static func find(in task: TaskView, _ connection: Connection) async -> SuspectCheckpoint? {
         guard var suspect = SuspectCheckpoint(of: task) else { return nil }
         guard suspect.earlier == nil, task.member == nil, let start = task.checkpoint,
@@ -46,7 +50,8 @@ struct SuspectCheckpoint {
             guard let original = try? await connection.task(id),
                 original.keptCheckpoints.contains(where: { $0.name == start.name })
             else { continue }
-            // Pick the newest checkpoint before `start`; `start` may be older than both candidates.
+            // Pick the newest checkpoint older than the suspect one, `start`. There may be none,
+            // since the current and the previous checkpoint may both be newer.
             let before = [original.checkpoint, original.previousCheckpoint].compactMap { $0 }.first
             {
                 $0.name != start.name && $0.time <= start.time

@@ -87,7 +87,8 @@ struct FileArguments: ParsableArguments {
             with, withEnv, withoutEnv
         )
         (request.files.noCache, request.files.clearsCache) = (noCache, clearCache)
-        // In a project, `--data` paths are resolved later, along with those in its settings.
+        // In a project, `--data` paths are resolved later, together with the data paths in the
+        // project's settings.
         try request.spec.set(
             \.data, from: project == nil ? DataPaths.resolve(data, isHere: here) : data)
         try request.spec.set(\.delete, from: delete)

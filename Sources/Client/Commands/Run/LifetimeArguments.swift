@@ -1,7 +1,7 @@
 import ArgumentParser
 import ControlAPI
 
-/// The flags that say when a task is stopped, run again and forgotten.
+/// The flags that control when a task is stopped or restarted, and how long its record is kept.
 struct LifetimeArguments: ParsableArguments {
     @Option(for: \.restart) var restart: String?
     @Option(for: \.maxAttempts) var maxAttempts: String?

@@ -3,8 +3,9 @@ import Console
 import ControlAPI
 import Submission
 
-// ArgumentParser needs a stored property for each flag. These initializers give such a property the
-// names and help of its row in `TaskOption.all`, and `SpecView.set` converts its value by that row.
+// ArgumentParser needs a stored property for each flag. These initializers take the flag's names
+// and help from its row in `TaskOption.all`. `SpecView.set` uses the same row to convert the flag's
+// value.
 
 extension Option<String?> {
     /// Declares a task option with one value; `.unconditional` parsing allows a negative number.

@@ -83,7 +83,8 @@ struct ScheduleAddCommand: SubmittingCommand {
         do {
             try await reporting { try await add() }
         } catch var failure as ClientFailure where failure.code == 125 {
-            // Relabel errors from shared code, which have the name and exit code of `client run`.
+            // Errors from code shared with `client run` carry that command's name and exit code, so
+            // relabel them.
             (failure.command, failure.code) = ("schedule add", 1)
             if failure.consequence != nil { failure.consequence = "no schedule was added" }
             throw failure

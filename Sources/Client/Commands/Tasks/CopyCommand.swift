@@ -87,7 +87,8 @@ struct CopyCommand: AsyncParsableCommand {
     /// How many tasks can be followed at once.
     private static let followedMax = 64
 
-    /// The local destination; it may be the only argument if options like `--name` select tasks.
+    /// The local destination, which can be the command's sole argument when options such as
+    /// `--name` select the tasks.
     private var target: String? {
         apart ?? destination ?? (selector.isGiven && source?.first != ":" ? source : nil)
     }
@@ -131,7 +132,8 @@ struct CopyCommand: AsyncParsableCommand {
             + "each, select several with --name or --label, or for a local folder of that name, write \(Shell.quoted("./\(word)"))"
     }
 
-    /// Splits `source` into task and path; the task is empty if options like `--name` select it.
+    /// Splits `source` into task and path; `task` is empty if options like `--name` select the
+    /// tasks.
     func parts() throws -> (task: String, path: String) {
         guard let source = source ?? (selector.isGiven ? ":" : nil) else {
             throw ValidationError(
@@ -168,7 +170,8 @@ struct CopyCommand: AsyncParsableCommand {
     func run() async throws {
         let (name, path) = try parts()
         let node = try common.connection
-        // Ask the node if the destination is a task: local names like `run-12:30` have colons too.
+        // A colon does not prove that the destination is `TASK:PATH`, since local names like
+        // `run-12:30` have one too. So ask the node whether that task exists.
         if let destination, let other = split(destination)?.task, try await node.namesTask(other) {
             throw ClientFailure(refusal(ofSecond: destination), code: 64)
         }

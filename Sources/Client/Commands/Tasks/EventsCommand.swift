@@ -86,7 +86,8 @@ struct EventsCommand: AsyncParsableCommand {
 
 /// Detects repeated events, such as an array's end announced twice.
 struct RepeatFilter {
-    /// How many tasks are remembered to drop duplicate events, which arrive close together.
+    /// How many tasks are remembered for dropping duplicate events; a limit is safe because
+    /// duplicates arrive close together.
     static let countMax = 4_096
 
     private var latest: [String: Int] = [:]

@@ -139,11 +139,13 @@ struct ListCommand: AsyncParsableCommand {
             connection, take)
     }
 
-    /// The rows of all unfinished tasks and of those that finished last; each begins with the ID.
+    /// The table rows for all unfinished tasks and the most recently finished ones; each row begins
+    /// with the task's ID.
     private func recent(
         _ connection: Connection, _ row: (TaskView) -> [String]
     ) async throws -> (items: [[String]], omittedCount: Int) {
-        // Fetch open tasks first, so that a task that finishes in between is not missed.
+        // Fetch unfinished tasks before finished ones, so that a task that finishes between the two
+        // requests is not missed.
         let open = try await connection.tasks(
             in: RunState.open, TaskFilter(), window: TaskWindow(), keeping: row)
         let finished = try await connection.tasks(

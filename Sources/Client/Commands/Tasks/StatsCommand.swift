@@ -51,7 +51,8 @@ struct StatsCommand: AsyncParsableCommand {
         while true {
             let (stats, hasArrays) = try await measure(named, connection)
             try show(stats, &marks)
-            // Keep following while an array is unfinished: it may be between two chunks.
+            // Keep following an unfinished array even if nothing runs now: its next chunk may be
+            // about to start.
             guard follow, !stats.isEmpty || hasArrays else { return }
             try await Task.sleep(for: StatsCommand.interval)
         }

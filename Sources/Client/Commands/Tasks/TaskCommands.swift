@@ -78,7 +78,8 @@ struct LogsCommand: AsyncParsableCommand {
         }
     }
 
-    /// Tells the user how to read running array members' output, which the array's log lacks.
+    /// Tells the user how to read the output of array members that are still running, since it is
+    /// not yet in the array's log.
     private func noteRunningMembers(of array: TaskView, _ connection: Connection) async {
         guard !array.isTerminal, let counts = array.array?.counts, counts[.running] > 0 else {
             return
@@ -166,7 +167,8 @@ struct CancelCommand: AsyncParsableCommand {
                 + children.joined(separator: " "))
     }
 
-    /// Has the node cancel all selected tasks at once; `false` if it is too old for that.
+    /// Asks the node to cancel all selected tasks in one request; returns `false` if the node is
+    /// too old for that.
     private func cancelSelected(_ connection: Connection) async throws -> Bool {
         let selector = targets.selector
         let request = CancelRequest(

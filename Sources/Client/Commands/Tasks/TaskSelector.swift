@@ -29,7 +29,8 @@ struct TaskSelector: ParsableArguments {
                 : "Specify the tasks by ID, --name, --label, --mine or --submitter.")
     }
 
-    /// Calls `take` for each selected task in `states`; returns how many `window` leaves out.
+    /// Calls `take` for each selected task in `states`; returns the number of tasks that fall
+    /// outside `window`.
     @discardableResult
     func forEachTask(
         in states: [RunState], window: TaskWindow = TaskWindow(), isUnfetched: Bool = false,
@@ -56,7 +57,8 @@ struct TaskSelector: ParsableArguments {
         throw absence(in: states)
     }
 
-    /// The named or selected tasks, omitting each array whose retry is also among them.
+    /// The named or selected tasks; if they include both an array and its retry, the original array
+    /// is omitted.
     func runs(or ids: [String], _ connection: Connection) async throws -> [TaskView] {
         var (found, seen) = ([TaskView](), Set<String>())
         for id in try await tasks(or: ids, in: [], connection) {

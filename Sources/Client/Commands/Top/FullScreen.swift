@@ -17,7 +17,7 @@ struct FullScreen {
         self.usesColor = usesColor
     }
 
-    /// The window's size, or the customary one if the terminal reports none.
+    /// The window's size, or 80 by 24 if the terminal reports none.
     static var size: (width: Int, height: Int) {
         var size = winsize()
         guard ioctl(1, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0, size.ws_row > 0 else {

@@ -1,6 +1,6 @@
 import ControlAPI
 
-/// A bar chart of one series in the queue's history, oldest first.
+/// A one-line bar chart of one of the queue's task counts over time, oldest first.
 struct Sparkline {
     private static let bars = Array("▁▂▃▄▅▆▇█")
 

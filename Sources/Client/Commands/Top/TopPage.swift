@@ -17,7 +17,7 @@ struct TopPage {
     private var focus: TopTable.Kind?
     /// The first visible row of the focused table.
     private var offset = 0
-    /// How many rows of the focused table fit at the last draw.
+    /// How many rows of the focused table fit on the screen when the page was last drawn.
     private var pageRowCount = 1
 
     init(_ snapshot: TopSnapshot) {
@@ -113,7 +113,8 @@ struct TopPage {
 
     /// Divides the room evenly among the tables; one that needs less leaves the rest to the others.
     private static func shared(_ all: [TopTable], room: Int) -> [TopLine] {
-        // A table needs at least a blank line, its header, a row and the count of other rows.
+        // A table needs at least a blank line, its header, one row, and a line that counts the
+        // hidden rows.
         var tables = all
         while tables.map({ 2 + min($0.count, 2) }).reduce(0, +) > max(room, 0) {
             tables.removeLast()

@@ -90,7 +90,7 @@ struct TopSession {
         return true
     }
 
-    /// Does what Ctrl-Z does on a terminal that is not in raw mode.
+    /// Suspends the client on Ctrl-Z, which the terminal does not do by itself in raw mode.
     private mutating func suspend() async {
         screen.leave()
         kill(0, SIGTSTP)

@@ -8,7 +8,7 @@ package struct SlurmOption: Sendable {
     /// What Magpie does about an option.
     package enum Support: Equatable, Sendable {
         case honoured
-        /// The option applies only to jobs; a step warns, and uses its job's value.
+        /// The option applies only to jobs; for a step, `srun` warns and uses the job's value.
         case honouredForJobs
         /// The option does not change the result, so it is ignored with a warning.
         case harmless

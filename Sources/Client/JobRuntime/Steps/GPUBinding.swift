@@ -26,7 +26,9 @@ package enum GPUBinding: Equatable {
         }
     }
 
-    /// The GPUs of the task with this index on its node, wrapping around after the last GPU.
+    /// Picks from `gpus` the GPUs for the task whose index on its node is `local`.
+    ///
+    /// The assignment wraps around after the last GPU.
     func gpus(ofTask local: Int, among gpus: [Int]) -> [Int] {
         guard !gpus.isEmpty else { return [] }
         let places: [Int] =

@@ -2,7 +2,7 @@ import Model
 
 /// A step's tasks on one node.
 package struct NodeTasks: Equatable, Sendable {
-    /// The source of the tasks' standard input, unless each has a file.
+    /// The source of the tasks' standard input, unless each task reads its own input file.
     enum Source: Int, Sendable {
         case nothing
         /// Only one task reads input, and it inherits the standard input of `srun`.
@@ -16,9 +16,10 @@ package struct NodeTasks: Equatable, Sendable {
     /// The node's index among the step's nodes.
     var place = 0
     var ranks: [Int] = []
-    /// The step's GPUs on this node; empty if it requested none, and so sees all.
+    /// The step's GPUs on this node; empty if the step requested none, in which case it sees all of
+    /// the job's GPUs.
     var gpus: [Int] = []
-    /// The GPUs visible to each of `ranks`; empty if they see the same as `srun`.
+    /// The GPUs visible to each task in `ranks`; empty if the tasks see the same GPUs as `srun`.
     var visibleGPUs: [[Int]] = []
     var source = Source.nothing
     /// The only task that reads from `source`; `nil` for all.

@@ -1,6 +1,6 @@
 import ControlAPI
 
-/// A PMI-1 server, the protocol by which MPICH joins a step's tasks into one MPI job.
+/// A server for PMI-1, the protocol by which MPICH joins a step's tasks into one MPI job.
 struct PMIServer {
     enum Action: Equatable {
         case answer(task: Int, String)

@@ -17,7 +17,7 @@ enum StepEntry {
 
     /// The `srun` that an exec session runs, with the job's variables added.
     static func process(_ words: [String]) throws -> JobProcess {
-        // Creating the symlink fails on a repeated request, so no step runs twice.
+        // Register the step with a symlink. A repeated request fails here, so no step runs twice.
         guard symlink("\(getpid())", JobSite.entry(words.first ?? "")) == 0 else {
             throw ClientFailure(errno: errno, to: "register the step")
         }

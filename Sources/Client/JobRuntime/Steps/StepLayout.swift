@@ -77,7 +77,8 @@ struct StepLayout {
         return Array(first..<first + shares[place])
     }
 
-    /// The GPUs that each task on a node sees; empty if it sees the same as `srun`.
+    /// The GPUs visible to each task on a node; an empty list means that the task sees the same
+    /// GPUs as `srun`.
     func visibleGPUs(at place: Int, _ grant: StepGrant, _ site: JobSite) -> [[Int]] {
         let held = grant.gpus[place]
         let gpus = held.isEmpty && binding != .all ? Array(0..<site.gpus) : held

@@ -16,7 +16,8 @@ struct StepLeftovers {
 
     /// How long the leftover processes may be idle before they are killed.
     static let window: Duration = .milliseconds(200)
-    /// Up to this many CPU ticks in one `window`, a tenth of it, the processes count as idle.
+    /// The most CPU ticks that leftover processes may use in one `window` and still count as idle
+    /// (10% of a core).
     private static let idleTicksMax = 2
 
     /// Starts waiting for a step's leftover processes, once its last task has ended.

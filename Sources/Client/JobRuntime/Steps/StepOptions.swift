@@ -7,7 +7,7 @@ struct StepOptions {
     let limits: SoftLimits
     let output, error, input: OutputPattern?
     let killsOnFailure: Bool
-    /// How long the other tasks may run after the first has ended.
+    /// How long a step's remaining tasks may keep running after one task has ended.
     let wait: Duration?
     let timeLimit: Duration?
     /// The task that gets standard input, if `--input` is a task number instead of a file.
@@ -67,7 +67,9 @@ struct StepOptions {
 }
 
 extension SlurmArguments {
-    /// The only task that gets standard input; as in Slurm, an out-of-range number is a file name.
+    /// The number of the task that `--input` selects to get standard input.
+    ///
+    /// As in Slurm, a number that is out of range is taken as a file name.
     package func inputTask(among count: Int) -> Int? {
         self["input"].flatMap { Int($0) }.flatMap { (0..<count).contains($0) ? $0 : nil }
     }

@@ -5,9 +5,10 @@ import Foundation
 import Glibc
 import OperatingSystem
 
-/// The parent of a step's tasks on one node.
+/// The parent process of a step's tasks on one node.
 ///
-/// It adopts their orphans, so all of the step's processes descend from it. None outlives `srun`.
+/// It adopts orphaned processes, so all of the step's processes stay its descendants. None of them
+/// outlives `srun`.
 struct StepParent {
     private let link: JobLink
     private let site: JobSite
@@ -164,7 +165,8 @@ struct StepParent {
         reports.queue.async { [reports] in reports.sender.send(message) }
     }
 
-    /// How many of the job's processes the kernel has killed for lack of memory, by cgroup v2 or v1.
+    /// How many of the job's processes the kernel has killed for lack of memory, as read from
+    /// cgroup v2 or v1.
     private static var memoryKillCount: Int {
         ["memory.events", "memory/memory.oom_control"].flatMap {
             LocalPath("/sys/fs/cgroup/\($0)").lines

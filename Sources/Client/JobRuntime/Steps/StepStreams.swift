@@ -41,7 +41,7 @@ final class StepStreams: Sendable {
         input = try shared[2].map { try Descriptor(reading: $0.path(for: variables)) } ?? .input
     }
 
-    /// Writes whole lines, so that those of other steps cannot get in between.
+    /// Writes whole lines, so that output from other steps cannot land in the middle of a line.
     func write(_ lines: [UInt8], to stream: JobMessage.Stream) -> WriteFailure? {
         head.withLock { $0 += lines.prefix(Self.headSizeBytes - $0.count) }
         return files.withLock { files in
@@ -63,7 +63,8 @@ final class StepStreams: Sendable {
     /// Sends the input to all nodes from now on, as fast as the fastest task reads.
     func sendInput(to links: [JobLink]) {
         Thread.detachNewThread { [self] in
-            // Leave a file's offset unchanged: a loop in the script may be reading it.
+            // If the input is a regular file, read it without moving its offset: a loop in the
+            // job's script may be reading the same file.
             let start = input.isRegularFile ? lseek(input.number, 0, SEEK_CUR) : nil
             var count = 0
             while let part = input.read(at: start.map { $0 + count }) {

@@ -4,7 +4,8 @@ import ControlAPI
 package struct StepThreads {
     /// The CPUs of one task.
     let count: Int
-    /// Whether an option set the CPUs per task; if not, thread counts are only lowered.
+    /// Whether an option set the CPUs per task; if not, the thread-count variables may be lowered
+    /// but never raised.
     let isNamed: Bool
 
     /// The thread-count variables that a script assigns, whatever their values.

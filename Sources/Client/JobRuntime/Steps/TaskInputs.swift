@@ -2,7 +2,7 @@ import Console
 import Glibc
 import OperatingSystem
 
-/// Gives each of a node's tasks all of the step's input, at its own pace.
+/// Gives each task on a node a full copy of the step's input, as fast as that task reads.
 ///
 /// Unread input is spooled to a file, so that a task that never reads does not block the others.
 struct TaskInputs {
@@ -39,7 +39,8 @@ struct TaskInputs {
         held = held.lowerBound..<held.upperBound + part.count
     }
 
-    /// Writes to the `ready` pipes; returns the input's size once some task has received it all.
+    /// Writes pending input to the `ready` pipes, and returns the input's size so far once any task
+    /// has received all of it.
     mutating func write(_ ready: Set<Int32>) -> Int? {
         readers = readers.compactMap { pipe, offset in
             var offset = offset

@@ -20,7 +20,8 @@ struct TaskOutputs: Sendable {
     mutating func add(_ stream: JobMessage.Stream, of rank: Int, file: Descriptor?) throws
         -> Descriptor
     {
-        // Let a task write directly only to its own file; shared files need whole lines.
+        // A task writes directly to a file only if no other task shares it; shared files must be
+        // written in whole lines.
         let pattern = stream == .output ? tasks.output : tasks.error
         if let file, tasks.labelWidth == 0, pattern?.uses(anyOf: "t") == true { return file }
         let (reader, writer) = try Descriptor.makePipe()
@@ -46,7 +47,8 @@ struct TaskOutputs: Sendable {
                 continue
             }
             let message = control.receive() ?? .done
-            // Forward pending output before the message: all of it before `done`, else one read.
+            // Forward pending output before the message. Drain the output before `done`; before
+            // other messages, read only once.
             while case let ready = Descriptor.ready(reading: sources.map(\.reader), until: .now),
                 !ready.isEmpty
             {

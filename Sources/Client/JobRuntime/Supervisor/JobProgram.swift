@@ -14,7 +14,8 @@ package enum JobProgram {
         case step, remoteStep = "remote-step"
         /// Connects a process on another node to the supervisor.
         case relay
-        /// Runs on another node of the job, and signals its processes that belong to no step.
+        /// Runs on another node of the job, and signals the job's processes there that belong to no
+        /// step.
         case signal
         /// Runs the command that `slurm-rsh` sends from another node.
         case shell
@@ -26,7 +27,8 @@ package enum JobProgram {
         case release
     }
 
-    /// The ssh replacement for `mpirun`; it passes on the script's variables and folder.
+    /// The name of the program that `mpirun` uses instead of ssh, which passes on the job script's
+    /// variables and working folder.
     static let shellName = "slurm-rsh"
     /// The signals that a job's helper processes forward instead of exiting.
     static let passedSignals = [SIGHUP, SIGINT, SIGQUIT, SIGTERM] + taskSignals
@@ -39,7 +41,8 @@ package enum JobProgram {
     /// How long a command from outside the job waits for a newly started supervisor to be ready.
     private static let startWaitMax: Duration = .seconds(60)
 
-    /// Runs the role that a command line names, and returns its exit code; `nil` if it names none.
+    /// Runs the helper (`Role`) that a command line selects, and returns its exit code; `nil` if
+    /// the line selects no helper.
     package static func run(_ line: [String]) -> Int32? {
         // Run only inside a task's container: these roles signal every process that they can see.
         guard let name = line.first.flatMap({ LocalPath($0).names.last }), line.count > 1,

@@ -9,12 +9,12 @@ package enum JobSetting: String, CaseIterable {
     case output, error, input
     /// The time limit in seconds.
     case limit
-    /// Slurm's `--signal`, encoded as `REQUEST@SECONDS`: send this `JobSignal` so many seconds
-    /// after the job starts.
+    /// Slurm's `--signal` as `REQUEST@SECONDS`: the `JobSignal` to send, and its delay after the
+    /// job's start.
     case warning
     /// How many times the job may requeue itself.
     ///
-    /// If this is above 0, the supervisor enforces the time limit instead of the node.
+    /// If this is above 0, the time limit is enforced by the supervisor, not by the node.
     case requeues
     /// The job's umask, in octal.
     case umask

@@ -1,9 +1,11 @@
 import Console
 import Model
 
-/// Encodes a signal for a job's processes, and who gets it, as a single real-time signal.
+/// Encodes a signal, together with which of a job's processes should get it, as a single real-time
+/// signal.
 ///
-/// The API can signal only the job's `Supervisor`. Release 0.3.0 uses the same numbers.
+/// This is needed because the API can signal only the job's `Supervisor`. Release 0.3.0 uses the
+/// same numbers.
 package enum JobSignal {
     /// Which of a job's processes get a signal.
     package enum Audience: Int32 {
@@ -32,7 +34,7 @@ package enum JobSignal {
         return (numbers[Int(position)], audience)
     }
 
-    /// The real-time signal that asks a job to pass a signal on.
+    /// The real-time signal that tells a job to forward `signal` to `audience`.
     package static func request(_ signal: Int32, for audience: Audience) throws -> Int32 {
         guard let position = numbers.firstIndex(of: signal) else {
             throw ClientFailure("--signal: \(signal) is not supported; use one of \(names)")
@@ -51,7 +53,7 @@ package enum JobNumber {
 
     /// An array member's `SLURM_JOB_ID`, which is below 2³¹ and above every task's job number.
     ///
-    /// As in Slurm, the last member has the array's number instead.
+    /// As in Slurm, the last member uses the array's own job number instead.
     package static func of(member index: UInt32, in array: Int, last: UInt32?) -> Int {
         index == last ? array : (array * 100_003 + Int(index)) % 1_000_000_000 + 1_000_000_000
     }

@@ -71,7 +71,10 @@ package struct JobSite: Sendable {
     /// Whether a job ID that a user wrote means this job.
     package func isNamed(_ name: String) -> Bool { name == id || name == memberName }
 
-    /// Starts a `JobProgram` on `host`; the returned link is its stdin and, if `answers`, stdout.
+    /// Starts a `JobProgram` on `host`.
+    ///
+    /// The returned link is connected to the program's standard input and, if `answers` is set, its
+    /// standard output.
     func start(_ role: JobProgram.Role, on host: String, answers: Bool = true) throws -> (
         link: JobLink, process: Child
     ) {
@@ -136,7 +139,8 @@ package struct JobSite: Sendable {
         variables.setSlurm("JOB_NODELIST", "NODELIST", to: hosts.joined(separator: ","))
         variables.setSlurm("NODEID", to: node)
         if gpus > 0 {
-            // Only the job's GPUs are visible anyway, but scripts count them in these variables.
+            // The container has only the job's GPUs anyway, but scripts read these variables to
+            // count the GPUs.
             let list = (0..<gpus).map(String.init).joined(separator: ",")
             variables.setSlurm("JOB_GPUS", to: list)
             variables["CUDA_VISIBLE_DEVICES"] = variables["CUDA_VISIBLE_DEVICES"] ?? list

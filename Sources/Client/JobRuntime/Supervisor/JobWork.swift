@@ -4,7 +4,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// What a job's supervisor runs: the batch script, its only step, or a command at the terminal.
+/// What a job's supervisor runs: a batch script, a single step, or an interactive command.
 struct JobWork {
     let mode: JobMode
     private let command: [String]

@@ -39,7 +39,8 @@ final class StepService {
     /// The steps' `srun` processes on this node.
     var processes: Set<pid_t> { Set(callers.map(\.process)) }
 
-    /// Reads what is `ready`, and returns the requests that concern the whole job.
+    /// Reads a message from each connection in `ready`, and returns the requests that concern the
+    /// whole job.
     func serve(_ ready: Set<Int32>) -> [(request: JobMessage, link: JobLink)] {
         var (requests, new) = ([(JobMessage, JobLink)](), Set<Int32>())
         for (index, caller) in callers.enumerated().reversed()

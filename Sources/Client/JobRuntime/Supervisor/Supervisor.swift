@@ -26,7 +26,8 @@ final class Supervisor {
     private let began = ContinuousClock.now
     private let limit = Variables.own.number(.limit).map { Duration.seconds($0) }
     private let requeuesMax = Variables.own.number(.requeues) ?? 0
-    /// How much earlier than the supervisor the node may consider the job's time limit reached.
+    /// The most by which the node's timer for the job's time limit may run ahead of the
+    /// supervisor's timer.
     private static let startLagMax: Duration = .seconds(5)
 
     init(_ site: JobSite, arguments: [String]) throws {
@@ -40,7 +41,8 @@ final class Supervisor {
         defer { work.removeFiles() }
         repeat {
             start()
-            // Wait for stopping steps to save their work: the container ends with this process.
+            // Wait until steps that are being stopped have saved their work: the container ends
+            // when this process exits.
             while code == nil || ending != nil && steps.hasRunningSteps { handleEvents() }
             if ending == .requeue {
                 steps.reset()

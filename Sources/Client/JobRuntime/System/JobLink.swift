@@ -21,7 +21,8 @@ final class JobLink: Sendable {
         output.withLock { _ = $0.write(bytes, waits: true) }
     }
 
-    /// Waits for a message, and reads nothing after it; `nil` if the other end is gone.
+    /// Waits for one message, without reading beyond its last byte; `nil` if the connection is
+    /// closed.
     func receive() -> JobMessage? {
         var head = ByteReader(input.read(upTo: 8))
         guard let size = try? head.fixed64(), size <= JobMessage.sizeBytesMax else { return nil }

@@ -12,8 +12,8 @@ package enum JobMessage: Equatable, Sendable {
         case families
         /// The signal goes to a step's tasks and their descendants.
         ///
-        /// On all but the job's first node, the step delays SIGTERM, in case the node sends it
-        /// first.
+        /// On all but the job's first node, the step delays SIGTERM, because its own node may send
+        /// the tasks a SIGTERM first.
         case unsignaledFamilies
     }
 

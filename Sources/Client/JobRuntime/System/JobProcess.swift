@@ -48,7 +48,9 @@ package struct JobProcess {
         }
     }
 
-    /// Replaces this process by `exec`, keeping its streams; the program must be a path.
+    /// Replaces the calling process with the program (`exec`), keeping the standard streams.
+    ///
+    /// The program must be given as a path.
     package func replaceOwn() throws(NotStarted) -> Never {
         var program = Invocation(bytes: command)
         program.environment = variables.settings

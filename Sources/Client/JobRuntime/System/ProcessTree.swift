@@ -50,7 +50,8 @@ struct ProcessTree {
         descendants(of: getpid()).reduce(into: [:]) { $0[$1] = statuses[$1] }
     }
 
-    /// The other processes that parent a step's tasks; each signals those tasks itself.
+    /// The PIDs of the steps' parent processes, excluding this process; each parent signals its own
+    /// step's tasks.
     var stepParents: Set<pid_t> {
         Set(
             statuses.filter { $0.value.name == TaskClient.supervisorName && $0.key != getpid() }

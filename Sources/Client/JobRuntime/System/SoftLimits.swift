@@ -11,7 +11,8 @@ package struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
         .as, .core, .cpu, .data, .fsize, .memlock, .nofile, .nproc, .rss, .stack,
     ]
 
-    /// Limits that cause no warning when capped, since their defaults vary by machine.
+    /// The limits that are lowered to the node's hard limit without a warning, since their defaults
+    /// vary by machine.
     private static let sized: [Ulimit.Kind] = [.core, .memlock, .nofile, .nproc]
 
     /// Reads this process's values of the limits that `--propagate` names.

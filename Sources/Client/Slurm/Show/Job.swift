@@ -161,14 +161,17 @@ struct Job: Sendable {
     var nodeList: String? { nodes.count > 1 ? SlurmText.hostList(nodes) : node }
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
-    /// This process's variables, if it runs inside this job; only they record the job's requeues.
+    /// This process's environment, or `nil` if the process runs outside this job.
+    ///
+    /// Requeues are recorded only in the job's environment.
     private var own: Variables? { JobSite.current?.isNamed(id) == true ? .own : nil }
     var restartCount: Int { own?.number("SLURM_RESTART_COUNT") ?? max(0, (run?.attempt ?? 0) - 1) }
     var started: WallTime? {
         if let time = own?[.requeued].flatMap({ Int64($0) }) { return WallTime(milliseconds: time) }
         return state == .pending ? nil : WallTime(api: run?.started)
     }
-    /// A pending job's latest start according to the scheduler, or else its `--begin` time.
+    /// The time by which the scheduler expects a pending job to start, or else the job's `--begin`
+    /// time.
     var expectedStart: WallTime? {
         guard state == .pending else { return nil }
         return WallTime(api: task.waiting?.latestStart ?? task.spec?.notBefore)

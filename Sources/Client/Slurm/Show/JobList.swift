@@ -53,7 +53,7 @@ struct JobFilter {
         ].allSatisfy { $0.0.isEmpty || $0.0.contains($0.1) }
     }
 
-    /// The members of an array that the IDs name; `nil` for all.
+    /// The indices of the array members that the job IDs select; `nil` means all members.
     func members(of task: TaskView) -> Set<UInt32>? {
         let named = ids.filter { $0.number == JobNumber.of(task.id) }.map(\.members)
         guard !named.isEmpty, !named.contains(nil) else { return nil }
@@ -74,8 +74,8 @@ struct JobList: Sendable {
     func tasks(_ filter: JobFilter) async throws -> [TaskView] {
         var found: [TaskView] = []
         if filter.ids.isEmpty {
-            // Let the node filter by state only if just unfinished jobs are wanted: an ended array
-            // member may belong to a running array.
+            // If ended jobs are wanted, the node must not filter by state: an ended array member
+            // may belong to a running array.
             let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
             try await connection.forEachTask(
                 in: isOpenOnly ? RunState.open : [],

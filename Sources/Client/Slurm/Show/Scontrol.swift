@@ -102,7 +102,7 @@ struct Scontrol: SlurmProgram {
         return lines.compactMap { $0 }
     }
 
-    /// The batch script's path, which scripts use to find files beside them.
+    /// The batch script's path; job scripts query it to find files in their own folder.
     private static func script(of task: TaskView) -> String? {
         guard let path = task[.script], let sent = task[.folder], path.lies(in: sent) else {
             return task[.script]
@@ -110,7 +110,8 @@ struct Scontrol: SlurmProgram {
         return LocalPath(LocalPath(path).below(sent), in: task.jobFolder ?? sent).path
     }
 
-    /// Expands a pattern such as `slurm-%j.out`, as far as its values are known outside the job.
+    /// Expands a file name pattern such as `slurm-%j.out`, except for placeholders whose values are
+    /// unknown outside the job.
     private static func file(_ pattern: String, of job: Job) -> String {
         let values = [
             "%A": "\(job.number)",

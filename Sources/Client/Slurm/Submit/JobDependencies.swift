@@ -80,7 +80,8 @@ struct JobDependencies {
         } + all.filter { $0.upload != nil }
     }
 
-    /// The dependencies on one parent job; outside a shared folder, they also pass on its files.
+    /// Builds the dependencies on one parent job; outside a shared folder, they also give the new
+    /// job the parent's files.
     private static func awaiting(_ parent: TaskView, by option: Condition, in folder: JobFolder)
         throws
         -> [DependencyView]

@@ -37,7 +37,7 @@ struct JobPlan {
     let nodeCount: Int
     /// The CPUs per node.
     let cpus: Int
-    /// The request to submit; the client's current folder must then be the job's folder.
+    /// The request for the job; the client must be in the job's folder when it submits the request.
     private(set) var request = RunRequest(command: [])
     private var variables: [String: String]
 

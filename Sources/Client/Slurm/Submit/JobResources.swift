@@ -2,7 +2,7 @@ import Console
 import ControlAPI
 import JobRuntime
 
-/// The CPUs, memory and devices that a job's options add up to, on each of its nodes.
+/// The CPUs, memory and devices that a job needs per node, computed from its options.
 struct JobResources {
     let nodeCount: Int
     /// The total number of Slurm tasks on all nodes.

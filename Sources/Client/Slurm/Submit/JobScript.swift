@@ -9,7 +9,8 @@ package struct JobScript {
     /// Whether the script's line endings or encoding were converted when the file was read.
     let isConverted: Bool
 
-    /// The maximum escaped size: the script is sent in a variable, which Linux limits to 128 KiB.
+    /// The maximum size of a script after escaping: it is sent in an environment variable, which
+    /// Linux limits to 128 KiB.
     static let sizeBytesMax = 120 << 10
     /// The largest script file that is read; four times the script limit, to allow for UTF-32.
     private static let fileSizeBytesMax = 4 * sizeBytesMax
@@ -132,7 +133,8 @@ package struct JobScript {
                 + "into a file that it reads")
     }
 
-    /// Splits at blanks, with a shell's quotes and backslashes, up to a comment.
+    /// Splits `text` into words as a shell does, honouring quotes and backslashes, and stopping at
+    /// a comment.
     private static func words(in text: Substring) throws -> [String] {
         var words: [String] = []
         var (word, quote, rest): (String?, Character?, Substring) = (nil, nil, text)

@@ -32,7 +32,8 @@ struct JobShape {
                 "--array is not supported for a job on several nodes; submit one job for each member"
             )
         }
-        // Use more than the minimum node count only if a task count is given, to spread the tasks.
+        // A job gets more than its minimum node count only if it specifies enough tasks to spread
+        // over the extra nodes.
         most = arguments.has("array") ? 1 : min(most, tasks ?? least)
         counts = least...most
     }
@@ -42,9 +43,9 @@ struct JobShape {
         get throws { try JobResources(arguments, nodeCount: counts.lowerBound) }
     }
 
-    /// The job's resources on as few of these nodes as can hold it.
+    /// The job's resources when it is placed on the fewest of `nodes` that can hold it.
     ///
-    /// Unless `maySpread`, a job whose options allow a single node gets only one.
+    /// If the job's options allow a single node, more nodes are tried only with `maySpread`.
     func resources(on nodes: [NodeView], maySpread: Bool) throws -> JobResources {
         let tried = counts.prefix(maySpread || counts.lowerBound > 1 ? nodes.count : 1)
         for count in tried {

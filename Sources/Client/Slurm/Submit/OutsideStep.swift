@@ -8,8 +8,8 @@ import Model
 import OperatingSystem
 import Submission
 
-/// Runs an `srun` from outside a job (after `salloc`, or with `--jobid`) inside that job, through
-/// an exec session.
+/// Handles an `srun` that is called outside a job (after `salloc`, or with `--jobid`), by running
+/// it inside the job through an exec session.
 enum OutsideStep {
     private static let retryInterval: Duration = .seconds(1)
 
@@ -58,7 +58,8 @@ enum OutsideStep {
         if !isShared, let sent = task[.folder], folder.path.lies(in: sent) {
             return "\(TaskFiles.directory)/\(LocalPath(folder.path).below(sent))"
         }
-        // Use /tmp, as Slurm does, so that `rm *` can't hit the job's folder.
+        // Fall back to /tmp, as Slurm does, rather than to the job's folder, where an `rm *` meant
+        // for another folder would do harm.
         Output.error("srun: warning: the job lacks \(folder.path), so the step begins in /tmp")
         return "/tmp"
     }

@@ -57,7 +57,8 @@ struct Sbatch: SlurmProgram {
                 + "its output and files, run there: \(FileReturn.command(for: id))")
     }
 
-    /// Waits for the job, and exits with its code (an array's highest), or 1 on any other failure.
+    /// Waits for the job and exits with its exit code (for an array, the highest of its members),
+    /// or with 1 on any other failure.
     private func wait(for task: TaskView, of job: JobSubmission) async throws {
         let ended = try await job.end(of: task)
         guard ended.state != .complete else { return }

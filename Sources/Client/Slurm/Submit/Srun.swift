@@ -34,8 +34,8 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
-        // Outside a job, submit a new job. Slurm's variables show that this is inside one; in an
-        // exec session, the job's umask variable does.
+        // If `srun` is called outside a job, submit a new job. A job is detected by Slurm's job ID
+        // variables or, in an exec session, by the job's umask variable.
         let marks = ["SLURM_JOB_ID", "SLURM_JOBID", JobSetting.umask.name]
         guard arguments.has("jobid") || marks.contains(where: { Variables.own[$0] != nil }) else {
             return try await runAsJob()

@@ -6,7 +6,8 @@ struct ArrayProgress {
     private var view: ArrayProgressView?
     /// When an array member was first seen running.
     private var start: ContinuousClock.Instant?
-    /// The estimated end, from the average rate up to the last finished member.
+    /// When the array is expected to finish, extrapolated from its average rate when a member last
+    /// finished.
     private var expectedEnd: ContinuousClock.Instant?
 
     /// Columns reserved for the figures after `done/total`, so that the bar does not resize.

@@ -157,7 +157,8 @@ final class AttachedArray {
         }
     }
 
-    /// Handles a run's error; if writing output failed, cancels the array and fetches its files.
+    /// Handles an error while attached to the array; if writing its output failed, cancels the
+    /// array and fetches its files.
     private func failure(after error: any Error) async -> any Error {
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()

@@ -29,7 +29,8 @@ package enum NetworkHint {
         }
     }
 
-    /// Suggests `--network outbound` if a task, or an array's first failed member, needed it.
+    /// Suggests `--network outbound` if a task failed for lack of network access; for an array,
+    /// checks the first failed member.
     package static func show(for task: TaskView, _ connection: Connection) async {
         guard task.state == .failed, [nil, "none"].contains(task.spec?.container.network) else {
             return

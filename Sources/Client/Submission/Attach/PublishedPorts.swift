@@ -7,7 +7,8 @@ struct PublishedPorts {
     private let forwarder: PortForwarder
     private let mappings: [PortMapping]
 
-    /// Opens the local ports, before anything is uploaded or submitted; `nil` without any.
+    /// Opens the local ports before anything is uploaded or submitted; returns `nil` if no port is
+    /// published.
     init?(_ texts: [String], isDetached: Bool, isArray: Bool, _ node: Connection) async throws {
         guard let first = texts.first else { return nil }
         guard !isDetached, !isArray else {

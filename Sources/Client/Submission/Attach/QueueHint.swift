@@ -22,7 +22,8 @@ struct QueueHint {
     /// Creates a reporter; `told` is the wait reason already printed at submission, if any.
     init(told: WaitView?) { self.told = told }
 
-    /// Polls a newly submitted task, until the returned Swift task is canceled.
+    /// Polls a newly submitted task and prints why it waits, until the returned Swift task is
+    /// canceled.
     static func begin(
         for task: TaskView, _ hasParents: Bool, _ node: Connection, _ checkpoints: CheckpointNotices
     )

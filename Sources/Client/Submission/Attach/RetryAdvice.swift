@@ -3,7 +3,8 @@ import Console
 package import ControlAPI
 import Model
 
-/// Suggests `client retry` options that raise the limit which ended a task or array members.
+/// Suggests `client retry` options that raise a limit, after a task or array members failed by
+/// hitting it.
 package struct RetryAdvice {
     private var memoryBytes: UInt64?
     private var timeoutSeconds: Double?
@@ -14,7 +15,7 @@ package struct RetryAdvice {
     /// Creates advice that suggests no options.
     package init() {}
 
-    /// Finds out why a task failed; advises nothing if that cannot be learned.
+    /// Looks up why a task failed; if the cause cannot be found, there is no advice.
     package init(for task: TaskView, _ connection: Connection) async {
         guard task.state == .failed else { return }
         let failed = task.array?.failedIndices.flatMap { try? IndexRanges($0).indices }
@@ -53,7 +54,8 @@ package struct RetryAdvice {
         if spec.unnamedLimits?.contains("memory") != true, !task.has(.nodeOutOfMemory) {
             memoryBytes = spec.memory.map { 2 * min($0, .max / 2) }
         } else if let peak = task.usage?.memoryPeak, peak > spec.memory ?? 0 {
-            // The task hit no limit, so use its peak memory + 25%, rounded up to a power of two.
+            // The task ran out of memory without reaching a limit of its own, so suggest its peak
+            // usage plus 25%, rounded up to a power of two.
             memoryBytes = max(
                 memoryBytes ?? 0, 1 << (UInt64.bitWidth - (peak + peak / 4).leadingZeroBitCount))
         }

@@ -39,7 +39,8 @@ final class SignalForwarder: @unchecked Sendable {
     /// Whether a closed terminal was already handled, so that its SIGHUP is not forwarded again.
     private var isTerminalHeeded = false
 
-    /// The request timeout after a signal; short, since its sender may soon kill the client.
+    /// The timeout for requests made after a signal; it is short because the signal's sender may
+    /// soon kill the client.
     private static let answerWait: Duration = .seconds(5)
 
     /// How long the client retries an unreachable node, which is enough for a daemon restart.
@@ -117,9 +118,10 @@ final class SignalForwarder: @unchecked Sendable {
     /// Waits for the pending request to signal or cancel the task.
     func settle() async { await lock.withLock { ending }?.value }
 
-    /// Ends the task, as on SIGHUP, after a closed terminal, a closed pipe or a failed write.
+    /// Stops the task as SIGHUP would, if the client's terminal or output pipe was closed or a
+    /// write failed.
     ///
-    /// - Returns: Whether the cause is a closed terminal, whose own SIGHUP comes later.
+    /// - Returns: Whether the terminal was closed, in which case a real SIGHUP follows.
     func heedTerminal() -> Bool {
         let isHungUp = Output.isHungUp(1) || Output.isHungUp(2)
         // Under `nohup` a task outlives the terminal.

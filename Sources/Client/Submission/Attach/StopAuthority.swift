@@ -10,7 +10,8 @@ enum StopAuthority {
     case nobody
 
     init(of task: TaskView, among nodes: [NodeView]) {
-        // Check `waitsFor` too: a live node may have reused the lost node's name.
+        // Check `waitsFor` as well as the node's name: if the task's node was lost, a live node may
+        // have reused that name.
         let isHeld = task.state != .queued && task.waitsFor == nil
         if isHeld, nodes.contains(where: { $0.name == task.node && $0.state.isUp }) {
             self = .node
@@ -31,7 +32,8 @@ enum StopAuthority {
 struct StopDeadline {
     /// How long to wait without a quorum; short, since the client may soon be killed.
     static let majorityWait: Duration = .seconds(5)
-    /// How long to wait for the lock to close the task: longer than a lost node's longest lease.
+    /// How long to wait for the lock to close the task; it exceeds the longest lease that a lost
+    /// node can hold.
     static let lockWait: Duration = .seconds(180)
 
     private var lastNode: ContinuousClock.Instant

@@ -47,7 +47,7 @@ package enum TaskEnd {
             if let code = task.exitCode, code != 0 { return code }
             return task.has(.timedOut) ? timeoutCode : 1
         case .canceled: return task.exitCode.map { $0 == 0 ? 143 : $0 } ?? 143
-        // Code 0 becomes 125: a program that its node stopped has not finished its work.
+        // Report exit code 0 as 125: the node stopped the program, so its work is unfinished.
         default: return task.exitCode.map { $0 == 0 ? 125 : $0 } ?? 125
         }
     }

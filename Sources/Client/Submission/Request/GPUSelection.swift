@@ -23,7 +23,8 @@ struct GPUSelection {
     /// The maximum number of `--grid` combinations that are checked.
     private static let memberCountMax = 1_000
 
-    /// A warning about the first value that hides GPUs; `script` is a batch script's text.
+    /// A warning about the first `CUDA_VISIBLE_DEVICES` setting that hides GPUs from the task;
+    /// `script` is a batch script's text.
     func notice(for spec: SpecView, script: String? = nil) -> String? {
         guard count > 0 else { return nil }
         let setting = spec.environment?.last { $0.hasPrefix("\(Self.name)=") }
@@ -53,7 +54,10 @@ struct GPUSelection {
         }
     }
 
-    /// Checks the scripts mentioned in `texts` and, recursively, those that shell scripts mention.
+    /// Searches the scripts mentioned in `texts` for a setting that hides GPUs, and returns a
+    /// warning.
+    ///
+    /// Scripts that a shell script mentions are searched too, recursively.
     private func notice(inScriptsOf texts: [String]) -> String? {
         var (words, tried, readCount) = (texts.flatMap(Self.words)[...], Set<String>(), 0)
         while let word = words.popFirst(), tried.count < Self.wordCountMax,

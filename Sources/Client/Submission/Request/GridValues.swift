@@ -5,7 +5,7 @@
 package struct GridValues {
     /// The `--grid` setting, with the commas inside values escaped by backslashes.
     package let setting: String
-    /// The warning for an unclosed bracket, after which commas still separate values.
+    /// The warning that a bracket is never closed, so the commas after it still separate values.
     package let notice: String?
 
     /// Parses a `--grid` setting: `NAME=VALUES`.

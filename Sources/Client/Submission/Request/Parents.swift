@@ -32,7 +32,8 @@ enum Parents {
     /// Copies each `--after-*` condition to the `--upload-from` of the same parent, if that parent
     /// takes checkpoints.
     ///
-    /// A Slurm job's parent needs no checkpoint: the job gets whatever files a failed parent left.
+    /// For a Slurm job, the condition is copied even without checkpoints: the job gets whatever
+    /// files a failed parent left.
     private static func takingCheckpoints(
         _ dependencies: [DependencyView], isJob: Bool, _ connection: Connection
     )

@@ -29,9 +29,10 @@ struct PlaceholderUse {
     /// Whether the command, or a local file that it names, mentions `MAGPIE_ARRAY_INDEX`.
     var readsIndex: Bool { mentions(Self.indexVariable) }
 
-    /// Whether an array in a project should replace `{}` within arguments, as in `out-{}.txt`.
+    /// Whether an array in a project should replace `{}` inside longer arguments, as in
+    /// `out-{}.txt`.
     ///
-    /// It should not if such an argument is an inline script or JSON.
+    /// False if any of those arguments is an inline script or JSON.
     var isInWords: Bool {
         let places = command.indices.filter {
             command[$0] != ArrayEntries.placeholder
@@ -58,7 +59,8 @@ struct PlaceholderUse {
             }
     }
 
-    /// Advice for a command in which `{}` is not replaced as its user may expect.
+    /// A hint for a command with a placeholder, such as `{}`, that will not be replaced as the user
+    /// may expect.
     func hint(for spec: SpecView, hasEntries: Bool, isJob: Bool) -> String? {
         if let names = try? spec.checkedGrid().names.nonEmpty {
             let used = command.filter { !$0.contains(where: \.isWhitespace) }.flatMap {

@@ -11,7 +11,8 @@ package struct RunLine {
     package var words: [String] {
         invocation + (command.first?.hasPrefix("-") == true ? ["--"] : []) + command
     }
-    /// The task's variables that a resubmission would take from this shell, but are unset here.
+    /// The task's variables that are unset in this shell, although a resubmission would read their
+    /// values from it.
     package let missingVariables: [String]
     private let invocation, command: [String]
     /// The folder to run the line in; `nil` for the current folder.
@@ -102,7 +103,8 @@ package struct RunLine {
         return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
     }
 
-    /// The `--with` options for the installed folders on `PATH`; the rest are sent automatically.
+    /// The `--with` options for the installed folders on `PATH`; other installed folders are sent
+    /// automatically.
     private static func arguments(for software: SoftwareView) -> [String] {
         let links = software.links ?? []
         let named = (software.searchPath ?? []).compactMap { directory in
@@ -148,7 +150,7 @@ package struct RunLine {
             ]
     }
 
-    /// Removes the values that a node shows although the user did not set them.
+    /// Removes the values that a node filled into the spec, leaving those that the user set.
     private static func withoutImpliedValues(_ spec: SpecView) -> SpecView {
         var spec = spec
         // Older nodes lack `unnamedLimits`: if CPUs, memory and PIDs are all default, assume the
@@ -166,8 +168,8 @@ package struct RunLine {
         // Drop the variables that `--here` and `--with` set themselves.
         let chosen = (spec.localVariables ?? []).compactMap { $0.keyAndValue?.key }
         spec.environment?.removeAll { chosen.contains($0.keyAndValue?.key ?? $0) }
-        // Omit `pause`, the default. Keep `rerun`, although for a task from an older release it may
-        // also have been the default.
+        // Omit `--on-partition pause`, the default. Keep `rerun`, even though it may just be the
+        // default of the older release that accepted the task.
         if spec.onPartition == "pause" { spec.onPartition = defaults.onPartition }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }

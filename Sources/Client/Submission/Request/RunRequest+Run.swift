@@ -71,7 +71,8 @@ extension RunRequest {
     private var isArray: Bool { spec.array != nil }
     private var hasInput: Bool { spec.stdin == true }
 
-    /// This request with `-i` added, if it is in a project and stdin is an unread file.
+    /// A copy of this request with `-i` added, for a run in a project whose standard input is a
+    /// file that the task would otherwise not get.
     private var readingInputFile: RunRequest? {
         guard files.project != nil, !hasInput, !isDetached, !isArray, spec.terminal == nil,
             spec.restart == nil,
@@ -92,7 +93,8 @@ extension RunRequest {
 
     /// Warns that data on standard input does not reach the task; returns whether it warned.
     ///
-    /// At a terminal, a pipe that is still empty counts too, since the user typed it.
+    /// In a terminal session it also warns about a pipe with no data yet, since the user set up
+    /// that pipe deliberately.
     private func showUnreadInput() -> Bool {
         var waiting = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
         guard !hasInput, let input = Descriptor.input.rawStatus,

@@ -85,7 +85,8 @@ package struct RunRequest {
         var spec = try checkedSpec()
         spec.dependencies = try await Parents.resolve(parents, isJob: isJob, connection).nonEmpty
         let api = BlobAPI(connection)
-        // Read the array's entries first: the program that prints them may also write the uploads.
+        // Read the array's entries before uploading: the program that prints the entries may also
+        // be writing the files to upload.
         let list = try readEntries(into: &spec)
         try Self.check(spec)
         let use = PlaceholderUse(command: spec.command, isProject: files.project != nil)

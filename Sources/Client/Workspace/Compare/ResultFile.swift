@@ -76,7 +76,8 @@ package struct ResultFile: Equatable, Sendable {
             ?? String(decoding: line, as: UTF8.self)
     }
 
-    /// Parses the whole file as JSON, or else its last record as JSON Lines.
+    /// Parses the file as one JSON value or, failing that, as JSON Lines, of which it returns the
+    /// last record.
     private static func record(in lines: [String], isGrowing: Bool) throws(InvalidInput)
         -> JSONValue
     {

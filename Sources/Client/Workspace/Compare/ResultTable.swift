@@ -8,7 +8,7 @@ struct ResultTable {
 
     /// The cell separators that are tried, in order; a space matches any run of spaces.
     private static let separators: [Character] = ["\t", ";", ",", "|", " "]
-    /// How many lines of a long file's beginning, and of its end, are read.
+    /// How many lines are read from each end of a long file.
     private static let edgeLineCount = 2_000
     /// The columns that identify a record; rows with the same value are merged, since PyTorch
     /// Lightning spreads one record over several rows.
@@ -101,7 +101,8 @@ struct ResultTable {
             return zip(rows[0], rows[end]).contains { !isNumber($0) && !$0.isEmpty && isNumber($1) }
                 ? 0 : nil
         }
-        // With one column, a title looks like the heading, so take the lower row.
+        // In a one-column table, a title row cannot be told from the heading row below it, so take
+        // the lower row as the heading.
         while best + 1 < end, !rows[best + 1].contains(where: isNumber),
             rank(rows[best + 1]) == rank(rows[best]),
             rows[best].count == 1

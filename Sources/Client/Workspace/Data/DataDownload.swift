@@ -20,7 +20,8 @@ package struct DataDownload {
         api = BlobAPI(node)
     }
 
-    /// Downloads into the folder `given`: by default the data set's name, or `.` for a subpath.
+    /// Downloads into the folder `given`, which defaults to the data set's name, or to `.` if only
+    /// a subpath is downloaded.
     package func run(to given: String?) async throws {
         guard given != "-" else {
             throw ClientFailure(

@@ -7,7 +7,8 @@ import Synchronization
 final class BlobFeed {
     private let api: BlobAPI
     private let isCanceled: () -> Bool
-    /// The blobs still to be read, in order; their bytes are in `arrived`, followed by `backlog`.
+    /// The blobs still to be read, in order; their bytes are taken first from `arrived`, then from
+    /// `backlog`.
     private var expected: ArraySlice<TreeBlob> = []
     private var arrived: [[UInt8]] = []
     private var backlog: Backlog<[UInt8]>?
@@ -42,7 +43,8 @@ final class BlobFeed {
         return bytes.isEmpty ? nil : bytes
     }
 
-    /// Fetches one blob in a request of its own, whose error tells why it cannot be read.
+    /// Fetches one blob in a separate request, so that a failure reports why that blob cannot be
+    /// read.
     func fetch(_ blob: TreeBlob) throws -> [UInt8] {
         try wait { [api] in try await api.blob(blob) }
     }

@@ -6,7 +6,8 @@ import Model
 
 /// Merges a tree, skipping files whose content is lost on all nodes.
 enum DamagedFiles {
-    /// How many lost blobs a download skips; each costs a new pass over the tree.
+    /// The maximum number of lost blobs that a download skips; each one costs another pass over the
+    /// tree.
     private static let blobCountMax = 100
     private static let namedCountMax = 10
 

@@ -32,7 +32,7 @@ package final class Download: @unchecked Sendable {
 
     /// The local folder, with its cache and sync state.
     struct Destination {
-        /// The folder to copy into, or the path that the copied file or folder gets.
+        /// The folder to copy into, or the new path of the copied file or folder.
         var path: String
         /// The folder's upload cache, which records the written files.
         var cache: UploadCache?
@@ -46,7 +46,8 @@ package final class Download: @unchecked Sendable {
         var isApart = false
         /// Where files from the task's home folder go; if `nil`, they are copied as a subfolder.
         var home: HomeTargets?
-        /// The project's backup subfolder for files that are replaced outside the project.
+        /// The subfolder of the project in which to back up replaced files that lie outside the
+        /// project.
         var backups: [String]?
         var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
 
@@ -70,8 +71,9 @@ package final class Download: @unchecked Sendable {
     private let request: FileSelection.Request
     private let purpose: Purpose
     private let destination: Destination
-    /// Whether the destination was the copy's new name, not a folder to copy into, before any file
-    /// was written.
+    /// Whether the destination is the new name of the copy, rather than a folder to copy into.
+    ///
+    /// This is decided before any file is written.
     private let isRenaming: Bool
     private let local: LocalMerge
     private var fetched: FetchedResults
@@ -80,7 +82,8 @@ package final class Download: @unchecked Sendable {
         in: destination.path, grid: try? task.spec?.checkedGrid())
     private lazy var sharing = PartSharing(of: task, isApart: destination.isApart, local)
 
-    /// The maximum number of parts in a batch; `batchEntryCount` roughly limits their tree entries.
+    /// The maximum number of result parts in a batch; `batchEntryCount` is a soft limit on the
+    /// batch's tree entries.
     private static let batchCountMax = 2_048
     private static let batchEntryCount: UInt64 = 200_000
     /// The rough size limit of a batch of parts, which are all compared before any file is written.
@@ -88,7 +91,7 @@ package final class Download: @unchecked Sendable {
     /// How long requests for the remaining parts are retried, once one part's download has failed.
     private static let laterAbsenceMax: Duration = .seconds(2)
 
-    /// Creates a download, which keeps local files edited since the task's submission.
+    /// Creates a download that will not overwrite local files edited since the task's submission.
     init(
         _ request: FileSelection.Request, of task: TaskView, for purpose: Purpose,
         into destination: Destination, _ api: BlobAPI
@@ -212,7 +215,9 @@ package final class Download: @unchecked Sendable {
         return own
     }
 
-    /// Fetches the parts' manifests and queues their blobs; the merge reports other errors.
+    /// Fetches the parts' manifests and queues their blobs for download.
+    ///
+    /// Errors other than `Unreachable` are left for the merge to report.
     private func prefetch(_ parts: ArraySlice<ResultPart>) throws(Unreachable) {
         do {
             try reader.fetchManifests(of: parts)
@@ -319,7 +324,8 @@ package final class Download: @unchecked Sendable {
         let found = try home.find(in: manifest, from: source)
         for path in found.paths {
             let real = LocalPath(path.real)
-            // Use an existing folder as the merge's root, so that no symlink can lead out of it.
+            // If the target is an existing folder, make it the merge's root, so that no symlink can
+            // lead the merge outside it.
             let fills = real.type == S_IFDIR && real.linkTarget == nil
             guard let place = path.place, let name = real.name else { continue }
             let selection = try FileSelection(

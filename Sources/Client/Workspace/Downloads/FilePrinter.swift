@@ -56,8 +56,8 @@ struct FilePrinter {
         return made ?? kept.values.first
     }
 
-    /// The last file in a part that matches the path; `nil` if none does, or if the only match was
-    /// rewritten by a retry.
+    /// The last file in `part` that matches `path`; `nil` if none does, or if a retry rewrote the
+    /// only match.
     private func file(of part: ResultPart) async throws -> (path: TreePath, isMade: Bool)? {
         try await reader.read(part) {
             [path, reader] manifest, source -> (path: TreePath, isMade: Bool)? in

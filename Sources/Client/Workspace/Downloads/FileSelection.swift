@@ -5,7 +5,8 @@ package import FileTrees
 package struct FileSelection {
     /// Which files the user asked to download.
     package enum Request: Sendable {
-        /// All files; the top-level `.git` and Python bytecode are included only through patterns.
+        /// All files, except that the top-level `.git` and Python bytecode are included only if
+        /// `patterns` select them.
         case all(patterns: [String])
         /// A file, a folder or a glob, as `client cp` takes it.
         case path(String)
@@ -27,10 +28,11 @@ package struct FileSelection {
     /// How many entries are selected, and the size of the files among them.
     private(set) var entryCount = 0
     private(set) var sizeBytes: UInt64 = 0
-    /// How many selected entries are not folders, and the last such entry.
+    /// The number of selected entries that are not folders; `lastFile` is the last of them.
     private(set) var fileCount = 0
     private(set) var lastFile: TreeEntry?
-    /// The selected databases' journal files, which are copied too, and whether any has data.
+    /// The journal files of the selected databases, which are copied too; `hasRowsInJournal` says
+    /// whether any holds data.
     private var journals: Set<TreePath> = []
     private(set) var hasRowsInJournal = false
     /// Whether entries were left out because they are in the top-level `.git`.
@@ -48,7 +50,8 @@ package struct FileSelection {
     private var folders: Set<TreePath> = []
     private let includesGit: Bool
     private let omission: PathOmission
-    /// The project root's local paths; absolute symlinks into it are resolved within the tree.
+    /// The local paths of the project's root; an absolute symlink that points into the project is
+    /// resolved within the tree.
     private let tops: [String]
 
     /// Git's folder, skipped by default because its hooks would let a task run code here.
@@ -120,7 +123,8 @@ package struct FileSelection {
         hasMarks && CheckpointMarks.folder.contains(path) || omitsBytecode && path.isBytecode
     }
 
-    /// Selects what `subpath` resolves to through symlinks, or the glob `rest` below that.
+    /// Resolves the symlinks in `subpath` and selects the target or, if `rest` is given, the
+    /// entries below the target that match that glob.
     ///
     /// For a dangling symlink, the link itself is selected.
     private mutating func follow(
@@ -146,7 +150,8 @@ package struct FileSelection {
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         isWhole = true
         var parents: [TreePath] = []
-        // The selected files that the current entry may be a journal of, as `db-wal` is of `db`.
+        // The selected files whose paths are prefixes of the current entry's path. The entry may be
+        // a database journal for one of them, such as `db-wal` for `db`.
         var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
             files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }

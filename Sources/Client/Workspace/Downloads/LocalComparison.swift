@@ -41,7 +41,8 @@ package final class LocalComparison: @unchecked Sendable {
             deletes: spec.delete == true, records: UploadCacheFolder())
     }
 
-    /// Records which files a rank or chunk deleted; skips `marks` that equal the previous part's.
+    /// Records which files a rank or chunk deleted, unless `marks` comes from the same tree as in
+    /// the previous call.
     func add(_ marks: OutputMarks, from tree: TreeView?) {
         if tree != latestMarks { comparison.add(marks) }
         latestMarks = tree

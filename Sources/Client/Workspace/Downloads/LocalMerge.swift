@@ -62,8 +62,9 @@ final class LocalMerge {
     /// How many skipped local-only folders, such as virtual environments, are listed by name.
     private static let untouchedCountMax = 10
 
-    /// Prepares to merge a task's files; earlier downloads by the same `author`, by default the
-    /// task, may be overwritten.
+    /// Prepares to merge a task's files.
+    ///
+    /// The merge may overwrite earlier downloads with the same `author`, which defaults to `task`.
     init(of task: String, records: UploadCacheFolder?, author: String? = nil) {
         (self.task, self.author) = (task, author ?? task)
         origins = records?.origins(for: task) ?? FileOrigins()

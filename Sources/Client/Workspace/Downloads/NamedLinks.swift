@@ -4,7 +4,8 @@ import FileTrees
 import Model
 import Synchronization
 
-/// The local symlinks in paths that the user typed, which a download may follow out of its folder.
+/// Records the local symlinks in paths that the user typed; a download may follow these links out
+/// of its destination folder.
 ///
 /// Each link is remembered for a later `client cp`, until its target changes.
 final class NamedLinks {
@@ -24,8 +25,8 @@ final class NamedLinks {
         let patterns = (try? DownloadGlobs(spec.files?.download ?? []))?.literalPaths ?? []
         let results = patterns + spec.checkpointFolders.compactMap { try? TreePath($0) }
         var named = results.flatMap { links(on: "\(files.top)/\($0)") }
-        // Don't trust links on the paths in magpie.toml: someone else may have written it, and the
-        // user confirmed only their targets.
+        // Don't trust symlinks along the paths listed in magpie.toml: someone else may have written
+        // that file, and the user confirmed only where the paths lead.
         let listed = files.project?.file.uploads.map(\.path) ?? []
         for source in (try? files.sources(in: ".")) ?? [] {
             guard let sent = LocalPath(source.path).resolved else { continue }
@@ -39,7 +40,8 @@ final class NamedLinks {
         add(named)
     }
 
-    /// The first symlink on a folder's path that leads out of `top` and is not the user's own.
+    /// Walks from `top` to `folder`, and returns the first symlink that points outside `top` and is
+    /// not the user's own.
     static func foreignLink(toward folder: TreePath, in top: String, _ origins: FileOrigins)
         -> String?
     {

@@ -73,7 +73,7 @@ final class PartReader: @unchecked Sendable {
         return latest.marks
     }
 
-    /// The files of a failed chunk that a retry has rewritten; blocks.
+    /// The paths in a failed chunk's results that a retry has rewritten; blocks the calling thread.
     func replacedFiles(of part: ResultPart, _ manifest: TreeManifest) throws -> Set<TreePath> {
         try manifest.files(replacedBy: part.replacedBy) { BlobDownloader(api, tree: $0) }
     }

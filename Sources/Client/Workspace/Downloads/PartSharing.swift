@@ -31,8 +31,8 @@ final class PartSharing {
         options.takesContent = true
     }
 
-    /// Lets a rank's or chunk's download overwrite its own files and those that existed before, but
-    /// not the files of another rank or chunk.
+    /// Sets the merge options so that a rank or chunk may overwrite its own files and files older
+    /// than this download, but not the files of another rank or chunk.
     func share(
         _ options: inout MergeOptions, of part: ResultPart, force: Bool,
         in destination: Download.Destination,
@@ -41,8 +41,9 @@ final class PartSharing {
         guard let (_, indices) = part.share else { return }
         options.group = options.author
         options.author += " \(indices)"
-        // Cap the overwrite cutoff at the download's start. Otherwise, if the task ID's timestamp
-        // is in the future, one part could overwrite another's file.
+        // A merge may overwrite files unchanged since a cutoff time, so cap that time at the
+        // download's start. Otherwise, if the task ID's timestamp is in the future, one part could
+        // overwrite another's file.
         let start = startNanoseconds
         options.unchangedSinceNanoseconds =
             force ? start : options.unchangedSinceNanoseconds.map { min($0, start) }
@@ -95,7 +96,8 @@ final class PartSharing {
         for path in taken { local.noteSeparated(HomeTargets.shown(path) + options.conflictSuffix) }
     }
 
-    /// Waits for the next tick of the clock that stamps files, and returns it in Unix nanoseconds.
+    /// Waits until the coarse clock used for file timestamps ticks, and returns the new time in
+    /// Unix nanoseconds.
     private static func nextFileTime() -> Int64 {
         func now() -> Int64 {
             var time = timespec()

@@ -14,9 +14,11 @@ package struct TaskCopy {
     package var from: String?
     /// If set, files are copied only from this attempt, and only from this rank.
     package var attempt, rank: Int?
-    /// Whether to copy while the task runs (`--follow`), and to copy its inputs (`--inputs`).
+    /// `follows` copies files while the task runs (`--follow`); `isInputs` copies the task's inputs
+    /// (`--inputs`).
     package var (follows, isInputs) = (false, false)
-    /// Whether each member of an array, or else the task, gets its own folder in the destination.
+    /// Whether the destination gets a separate subfolder for each array member, or for a task that
+    /// is not an array.
     package var isApart = false
     /// Whether other tasks are copied to the same destination.
     package var isOneOfSeveral = false
@@ -24,7 +26,8 @@ package struct TaskCopy {
     private var name, destination: String
     private let api: BlobAPI
 
-    /// Creates a copy; an empty `path` means all outputs, and destination `-` standard output.
+    /// Prepares a copy; an empty `path` selects all outputs, and the destination `-` means standard
+    /// output.
     package init(of name: String, path: String = "", to destination: String, _ node: Connection) {
         (self.name, self.path, self.destination, api) = (name, path, destination, BlobAPI(node))
     }

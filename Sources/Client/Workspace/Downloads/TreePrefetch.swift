@@ -2,7 +2,8 @@ import APIClient
 import FileTrees
 import Model
 
-/// Fetches several trees together, in one round trip each for manifest roots, pages and file data.
+/// Fetches several trees together in three round trips: manifest roots, manifest pages, and file
+/// data.
 ///
 /// Use it from one thread at a time; the methods block.
 final class TreePrefetch: @unchecked Sendable {
@@ -15,9 +16,9 @@ final class TreePrefetch: @unchecked Sendable {
     /// The manifest cache's size, enough for a million entries; pages beyond it are not cached.
     private static let sizeBytesMax = 16 << 20
 
-    /// Fetches the manifests; an unavailable one fails only when its tree is read.
+    /// Fetches the trees' manifests, reusing the pages that `earlier` has.
     ///
-    /// Pages that `earlier` has are not fetched again.
+    /// An unavailable manifest causes an error only when its tree is read.
     init(
         _ trees: [BlobDigest], after earlier: TreePrefetch? = nil, _ api: BlobAPI,
         isCanceled: @escaping () -> Bool

@@ -9,8 +9,9 @@ import Synchronization
 /// Only code that holds `local.writing` may call its methods.
 final class FollowedFiles: @unchecked Sendable {
     let local: LocalMerge
-    /// Whether the destination was the copy's new name, not a folder to copy into, before the first
-    /// download.
+    /// Whether the destination is the new name of the copy, rather than a folder to copy into.
+    ///
+    /// This is decided before the first download.
     let isRenaming: Bool
     /// Tells a `--follow` download in progress to stop.
     let isHalted = Atomic(false)
@@ -46,7 +47,8 @@ final class FollowedFiles: @unchecked Sendable {
         options: MergeOptions
     ) throws {
         var options = options
-        // Make the whole task the author, so any rank's or chunk's results can replace these files.
+        // Record the whole task as the author of these files, so that the results of any rank or
+        // chunk can replace them.
         options.author = options.group ?? options.author
         options.note = { [note = options.note] in
             switch $0 {
@@ -61,7 +63,8 @@ final class FollowedFiles: @unchecked Sendable {
             options: options)
     }
 
-    /// Marks a part as final, and removes files downloaded earlier that its final results lack.
+    /// Marks a part as final, and removes previously downloaded files that are not in the part's
+    /// final results.
     ///
     /// It removes nothing if the final results are incomplete.
     func settle(_ part: ResultPart, _ reader: PartReader) throws {

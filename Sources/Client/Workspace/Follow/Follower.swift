@@ -9,7 +9,7 @@ package struct Follower: Sendable {
     private let task: TaskView
     private let path: String
     private let download: Download
-    /// Whether ended chunks are downloaded too, instead of only after the whole array ends.
+    /// Whether each chunk is downloaded when it ends, instead of after the whole array has ended.
     private let takesEnded: Bool
     private var connection: Connection { download.reader.api.connection }
 

@@ -24,7 +24,8 @@ struct RunningWriters: Sendable {
 
     /// Snapshots each running task, rank or chunk.
     ///
-    /// A returned part without files has no outputs yet, unless its `loss` gives another reason.
+    /// If a returned part has no files, either its `loss` says why, or nothing has been written
+    /// yet.
     func parts() async throws -> [ResultPart] {
         var writers = (task.ranks?.map { ResultPart.Writer.rank($0.rank) } ?? [.task])
             .filter(task.isRunning)[...]

@@ -41,8 +41,8 @@ struct HomePaths: Sendable {
 
     /// Selects the home-folder paths among a command's `words` and the explicitly `named` paths.
     ///
-    /// Only `named` paths may have hidden components. Paths that overlap `taken`, which the task
-    /// gets in another way, are skipped.
+    /// Only `named` paths may have components that start with a dot. `taken` lists the paths that
+    /// the task gets in another way; any path that overlaps them is skipped.
     ///
     /// - Throws: `ClientFailure` if there are too many paths.
     init(

@@ -14,8 +14,9 @@ struct HomePlan: Sendable {
     private let project: Project
     private let words: [String]
 
-    /// The largest array for which paths with placeholders are expanded for each member; a larger
-    /// one uses the paths' enclosing folder.
+    /// The maximum array size for expanding a path's placeholders once per array member.
+    ///
+    /// A larger array uses the path's enclosing folder instead.
     private static let memberCountMax = 200
     /// The maximum number of cached models uploaded because the command or code mentions them.
     private static let modelCountMax = 24

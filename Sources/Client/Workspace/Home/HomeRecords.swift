@@ -63,7 +63,8 @@ package struct HomeRecords {
         let file = "\(folder)/caches/\(project.key(for: "cache"))"
         let known = Files.text(file).flatMap { UInt32($0) } ?? 0
         guard isCleared else { return known }
-        // Use the current time, to also exceed the generations set on the user's other machines.
+        // Base the new cache generation on the current time, so that it also exceeds any generation
+        // set on the user's other machines.
         let next = max(UInt32(clamping: UInt64(known) + 1), UInt32(clamping: time(nil)))
         try? Files.makeDirectory("\(folder)/caches")
         try? Files.write(text: "\(next)", to: file)

@@ -15,11 +15,14 @@ struct HomeTargets: Sendable {
     struct Found {
         /// The recorded home paths that occur in the tree, unless a symlink now redirects them.
         var paths: [HomePath] = []
-        /// The first file from the task's home outside the allowed paths, written with `~`.
+        /// The first file in the task's home that is outside the recorded home paths, formatted as
+        /// `~/PATH`.
         var stranded: String?
     }
 
-    /// Matches the tree's entries from the task's home against the recorded paths; blocks.
+    /// Finds which of the recorded home paths occur under the task's home folder in `manifest`.
+    ///
+    /// Blocks the calling thread.
     func find(in manifest: TreeManifest, from source: some BlobSource) throws -> Found {
         // Skip paths that now pass through a symlink, which a task's download may have planted.
         let usable = paths.filter {

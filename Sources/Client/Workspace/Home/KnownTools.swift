@@ -9,9 +9,11 @@ enum KnownTools {
     struct ModelStore {
         /// The cache's default path below `~/.cache`, where the task finds the models.
         let usual: String
-        /// The variables that relocate the cache, by precedence, each with a subpath to append.
+        /// The variables that override the cache's location, in order of precedence, each with a
+        /// subpath to append to its value.
         let variables: KeyValuePairs<String, String>
-        /// The names by which code refers to a cache entry; empty for non-models, such as tokens.
+        /// Returns the names by which code refers to a cache entry; empty if the entry is not a
+        /// model, such as an access token.
         let names: @Sendable (String) -> [String]
     }
 
@@ -19,8 +21,8 @@ enum KnownTools {
     struct Launcher {
         /// The launcher's file name, after resolving symlinks.
         let program: String
-        /// The tool's folders: each one's environment variable, default path in the home, and
-        /// entries to upload.
+        /// The tool's folders, each with the environment variable that sets its path, its default
+        /// path in the user's home, and the entries to upload.
         ///
         /// Credentials, such as `credentials.toml`, are not uploaded.
         let folders: [(variable: String, usual: String, entries: [String])]
@@ -76,7 +78,8 @@ enum KnownTools {
             ]),
     ]
 
-    /// Maps a Python package to the home subfolder where it stages files that its outputs refer to.
+    /// For each Python package, the folder in the user's home where it stages files; the package's
+    /// outputs refer to those files.
     static let stagingFolders = ["wandb": ".local/share/wandb/artifacts/staging"]
 
     /// The per-run output folders that tools name with a counter or a timestamp.

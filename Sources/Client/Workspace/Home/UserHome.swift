@@ -19,8 +19,10 @@ package struct UserHome: Sendable {
         link = LocalPath(named).normalized == real ? nil : LocalPath(named).normalized
     }
 
-    /// Extracts home paths embedded in a word, like `-I/home/me/inc` or a list; else returns the
-    /// word.
+    /// Splits a word with embedded home paths, such as `-I/home/me/inc` or a comma-separated list,
+    /// so that each path stands alone.
+    ///
+    /// Any other word is returned whole.
     func pieces(of word: String) -> [String] {
         let starts = [link, real, "$HOME", "${HOME}"].compactMap { $0 }
         let text = VisiblePaths.path(in: word)

@@ -40,7 +40,8 @@ package struct LiveSync: Sendable {
         }
     }
 
-    /// Syncs the changes that an ended task's outputs do not carry, such as removed files.
+    /// Syncs an ended task's remaining changes, such as file removals, which downloading its
+    /// outputs would not apply.
     ///
     /// - Returns: `nil` on success; otherwise the exit code to use if the task succeeded.
     package func finish(_ ended: TaskView) async -> Int32? {

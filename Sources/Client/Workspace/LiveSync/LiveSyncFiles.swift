@@ -3,7 +3,7 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// State shared by live sync and the task's final download, which never run at once.
+/// State shared by live sync and the task's final download; the two never run concurrently.
 final class LiveSyncFiles: @unchecked Sendable {
     private(set) var local: LocalMerge
     private var history = MergeHistory()
@@ -105,11 +105,14 @@ final class LiveSyncFiles: @unchecked Sendable {
         return changes.sizeBytes
     }
 
-    /// Records a conflict and returns whether it is new; it recurs at each save of the file.
+    /// Records a conflict and returns whether it is new, since each save of a file repeats its
+    /// conflict.
     func isNews(_ conflict: MergeConflict) -> Bool { conflicts.insert(conflict).inserted }
 
-    /// For each synced file that the task deleted, restores the uploaded version or removes it;
-    /// blocks.
+    /// Undoes the sync of each file that the task has since deleted: restores the uploaded version,
+    /// or else removes the local file.
+    ///
+    /// Blocks the calling thread.
     func withdraw(
         missingFrom manifest: TreeManifest, _ source: BlobDownloader, _ reader: PartReader
     ) throws {

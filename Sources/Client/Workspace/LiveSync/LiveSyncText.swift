@@ -1,6 +1,7 @@
 package import ControlAPI
 
-/// Messages about live sync; they avoid the word "checkpoint", which the user has not asked for.
+/// Messages about live sync; they avoid the word "checkpoint", since the user did not ask for
+/// checkpoints.
 enum LiveSyncText {
     static func start(_ began: AttemptStartView) -> String {
         let place =

@@ -29,7 +29,8 @@ struct ArgumentPaths: Sendable {
             else {
                 return [word.isAbsolutePath ? word : word.keyAndValue?.value ?? word]
             }
-            // Split an inline script; if it has a `cd`, skip `..` paths, whose base is unknown.
+            // Split an inline script into words. If the script has a `cd`, skip `..` paths, since
+            // the folder that they start from is unknown.
             let words = word.replacing("HOME\"/", with: "HOME/").split {
                 $0.isWhitespace || "\"';|&<>()=,".contains($0)
             }.map(

@@ -25,7 +25,8 @@ struct ExportedVariables: Sendable {
     private let shell: [String: String]
 
     private static let valueSizeBytesMax = 32 << 10
-    /// The reasons for withholding a variable for which the warning suggests `--env`.
+    /// If a variable is withheld for one of these causes, the warning suggests sending it with
+    /// `--env`.
     private static let sendable: [Cause] = [.secret, .hardware, .network, .function, .image]
     private static let shownMax = 8
     /// Login, desktop and version-manager variables, and those that `ShellVariables` sets.

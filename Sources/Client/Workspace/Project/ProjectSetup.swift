@@ -30,8 +30,8 @@ package struct ProjectSetup {
         (project, isNew) = (try found ?? Project(), found == nil)
     }
 
-    /// Writes `magpie.toml` with defaults for these nodes, and excludes experiment trackers'
-    /// folders.
+    /// Writes `magpie.toml` with defaults that suit `nodes`, and excludes the folders of experiment
+    /// trackers, such as wandb, from uploads.
     package func create(for nodes: [NodeView]) throws {
         let workers = nodes.filter { $0.state.isMember && $0.outbound != nil }
         func line(_ text: String, if isWanted: Bool) -> String { isWanted ? text : "# \(text)" }

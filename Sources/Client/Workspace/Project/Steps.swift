@@ -4,7 +4,7 @@ package import ControlAPI
 import FileTrees
 import Model
 
-/// Gives a project's task the files that its ancestor tasks wrote, as a shared disk would.
+/// Gives a task in a project the files that its ancestor tasks wrote, as a shared disk would.
 ///
 /// Here a step is a direct or indirect dependency that the same user submitted from this project.
 package struct Steps {
@@ -24,10 +24,14 @@ package struct Steps {
     /// The maximum number of parents to look up; the task waits for any others, but gets no files
     /// from them.
     private static let parentsMax = 1_024
-    /// The maximum number of ignored paths that a task inherits individually from an already
-    /// downloaded ancestor; with more, it inherits all of the ancestor's files.
+    /// The maximum number of paths that a task inherits one by one from an ancestor task; above it,
+    /// the task inherits all of the ancestor's files.
+    ///
+    /// This applies to results that are already downloaded, but that ignore rules keep out of the
+    /// upload.
     private static let missedPathsMax = 16
-    /// The size, in chunks, of the largest ancestor array whose files are checked for local edits.
+    /// An ancestor array's files are checked for local edits only if the array has at most this
+    /// many chunks.
     private static let comparedChunksMax = 1_000
 
     /// Prepares to find the files that a task inherits from its parents; sends no request.
@@ -49,8 +53,9 @@ package struct Steps {
         var implied = try await ancestry(of: named).filter { wanted in
             !explicit.contains { $0.task == wanted.task && ($0.upload == "" || $0 == wanted) }
         }
-        // Skip the ancestor tasks whose files are already downloaded, but only up to the first that
-        // is not: its files would overwrite those of later ancestors in the new task.
+        // Skip the oldest ancestor tasks as long as their files are already downloaded. Once one
+        // ancestor is needed, so are all later ones, or its files would overwrite theirs in the new
+        // task.
         let oldest = (implied + explicit).map(\.task).filter { !isMerged($0) }.min()
         let fetched = implied.filter { step in oldest.map { step.task < $0 } ?? true }
         implied = implied.dropFirst(fetched.count).filter { hasFiles($0.task) }
@@ -118,8 +123,8 @@ package struct Steps {
 
     /// The dependencies that supply a task's input files.
     ///
-    /// These are the `--upload-from` ones, and one with all files for each other parent that must
-    /// succeed.
+    /// Each `--upload-from` dependency is kept. Any other parent that must succeed supplies all its
+    /// files.
     private static func uploads(for dependencies: [DependencyView]) -> [DependencyView] {
         let uploading = Set(dependencies.filter { $0.upload != nil }.map(\.task))
         return dependencies.compactMap {
@@ -157,8 +162,8 @@ package struct Steps {
         (known[id] ?? nil)?.name.map { "\($0) (\(id.suffix(12)))" } ?? "task \(id.suffix(12))"
     }
 
-    /// Returns dependencies for the ancestor tasks' files that were downloaded but are not uploaded
-    /// again, such as ignored files.
+    /// Returns dependencies that supply the ancestor tasks' files which the upload leaves out even
+    /// though they were downloaded, such as ignored files.
     ///
     /// It also adds a notice about files that another run has since overwritten.
     private mutating func missedParts(of fetched: [DependencyView], before later: [DependencyView])
@@ -174,7 +179,8 @@ package struct Steps {
             for (path, made) in await written(by: step).sorted(by: { $0.key < $1.key })
             where seen.insert(path).inserted {
                 guard let time = origins.downloadTime(of: path, in: project.top) else { continue }
-                // Downloads never raise an mtime, so a newer file must come from another run.
+                // A download never gives a file a later mtime than it had in the task, so a newer
+                // local file must come from another run.
                 if time > made { others.append(path) } else { own.append(path) }
             }
             let unsent = plan.unsentTops(of: own)

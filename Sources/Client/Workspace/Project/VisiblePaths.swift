@@ -8,7 +8,10 @@ struct VisiblePaths: Sendable {
     private let software: SoftwarePlan?
     /// The paths that exist in the task: its own folders and its mounts.
     private var provided: [String]
-    /// The user's home if the task has an image, which is assumed to provide all other paths.
+    /// If set, only paths below this folder can count as missing in the task.
+    ///
+    /// It is the user's home for a task with an image, since the image is assumed to provide all
+    /// other paths.
     private let onlyBelow: String?
 
     init(
@@ -51,7 +54,8 @@ struct VisiblePaths: Sendable {
                 || provided.contains(where: path.destination.lies)
             return isSeen ? nil : path.destination
         }
-        // Require the first component to exist, since patterns and URL paths also start with `/`.
+        // Treat the text as a file path only if its first component exists, since patterns and URL
+        // paths also start with `/`.
         guard LocalPath("/\(first)").type != nil, path.normalized != "/tmp",
             !(provided + [project.top]).contains(where: path.normalized.lies),
             onlyBelow.map(path.normalized.lies) != false,

@@ -4,16 +4,18 @@ import Model
 
 /// The paths that a task's checkpoints carry from one attempt to the next.
 ///
-/// `--checkpoint .` covers all but ignored paths, but the ignore rules are unknown here. So a path
-/// missing from the checkpoint counts as covered (the task deleted it), unless its folder has
-/// ignored files or may itself be ignored.
+/// `--checkpoint .` covers every path that is not ignored, but the task's ignore rules are unknown
+/// here. So a path missing from the checkpoint is assumed to be covered, and deleted by the task.
+/// The exception is a path whose folder has ignored files, or may itself be ignored.
 struct CheckpointCoverage {
     private let folders: [TreePath]
     private var saved: Set<TreePath> = []
-    /// The folders that contain output files which were ignored, and so are not in the checkpoint.
+    /// The folders that contain ignored output files, which the checkpoint leaves out.
     private var ignoring: Set<ArraySlice<UInt8>> = []
 
-    /// Computes the coverage; blocks to read the trees, which only `--checkpoint .` needs.
+    /// Finds which paths a checkpoint covers.
+    ///
+    /// For `--checkpoint .`, this reads the trees and blocks the calling thread.
     init(
         of checkpoint: CheckpointView, outputs: [BlobDigest],
         sourceOf: (BlobDigest) -> any BlobSource

@@ -71,7 +71,8 @@ extension RemarkView {
         switch OutputRemark.Cause(rawValue: cause) {
         case .deletedInputs: false
         case .noResult: hasFiles
-        // Many tools rewrite their settings at every start, so report that once per project.
+        // Many tools rewrite their settings at every start, so report changed settings only once
+        // per project.
         case .homeSettings:
             !Memo.advice.add([(try? Project.find())?.key(for: message) ?? message]).isEmpty
         case .memoryKill, .killedWriter, .strayFiles, .homeFiles, .missingLocale, .processLimit,

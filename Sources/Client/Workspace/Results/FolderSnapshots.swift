@@ -36,7 +36,8 @@ struct FolderSnapshots {
                 }
                 if mayBeEnding, ContinuousClock.now - begin < Self.endingMax { continue }
                 guard part.writer == .task else { return lacking(part, error.message, error) }
-                // The node may be down; the caller can fall back on a checkpoint of all `/work`.
+                // The node may be down; the caller can use the checkpoint if that covers all of
+                // `/work`.
                 guard mayBeEnding, now.checkpoint?.coversWork == true else { throw error }
                 return part
             }
@@ -94,7 +95,7 @@ struct FolderSnapshots {
 }
 
 extension TaskView {
-    /// Whether the task, or that rank of it, may still be writing files.
+    /// Whether `writer`, the task or one of its ranks, may still be writing files.
     func isRunning(_ writer: ResultPart.Writer) -> Bool {
         guard case .rank(let rank) = writer else { return state == .running }
         return !isTerminal

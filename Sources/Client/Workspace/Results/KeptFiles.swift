@@ -17,7 +17,8 @@ extension KeptFilesView {
 }
 
 extension ResultPart {
-    /// Throws if a snapshot of a folder left on a node lacks requested files; blocks.
+    /// Throws if requested files are missing from the snapshot of a kept folder; blocks the calling
+    /// thread.
     func checkSnapshot(
         for request: FileSelection.Request, _ manifest: TreeManifest, _ source: some BlobSource
     ) throws {
@@ -28,7 +29,8 @@ extension ResultPart {
         }
         guard hasMarks else { return }
         var marks = try CheckpointMarks(in: manifest, from: source)
-        // The node filtered only by the path up to its first wildcard; apply the rest here.
+        // The node applied only the part of the pattern before its first wildcard, so apply the
+        // full pattern here.
         if case .path(let text) = request, let path = try? TreePath(text),
             DownloadGlobs.literalStart(of: path) != path
         {
@@ -43,7 +45,7 @@ extension ResultPart {
 }
 
 extension TaskView {
-    /// The nodes that have not yet reported which files an ended task left on them.
+    /// The nodes that have not yet reported which of an ended task's files they store.
     package var unreportedNodes: String? {
         results?.unreported?.abridged
     }
@@ -62,8 +64,8 @@ extension TaskView {
         if let kept = outputs?.kept {
             return "; they \(kept.whereabouts)" + (kept.isThere ? hint : "")
         }
-        // Older nodes don't report kept folders, so guess from the task's state whether there is
-        // one; a task that filled the disk has none.
+        // Older nodes don't report kept folders, so infer from the task's state whether its folder
+        // was kept. The folder of a task that filled the disk is not kept.
         return state == .complete || array != nil && results?.isAwaited == true ? hint : ""
     }
 }

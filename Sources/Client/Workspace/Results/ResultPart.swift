@@ -20,8 +20,8 @@ package struct ResultPart: Sendable {
     /// Why the part's files are unavailable.
     var loss: String?
     var omission = PathOmission()
-    /// The status of outputs that their node has not stored; `files` is then a snapshot of the kept
-    /// folder.
+    /// The outputs' status, set only if the node has not stored them; `files` is then a snapshot of
+    /// the kept folder.
     var unstored: OutputsView?
     /// The trees of retries, whose files replace this part's.
     var replacedBy: [BlobDigest] = []
@@ -33,7 +33,8 @@ package struct ResultPart: Sendable {
     var absence: String?
     /// The number of the attempt that wrote the files, if that is known.
     var attempt: Int?
-    /// Whether the program ran until it exited, so that having no files means it wrote none.
+    /// Whether the program ran to its exit, in which case a part without files means that the
+    /// program wrote none.
     var hasExited = false
 
     /// Identifies the part across retries: its rank, its chunk's first array index, or else 0.
@@ -48,7 +49,8 @@ package struct ResultPart: Sendable {
         }
     }
 
-    /// The rank's or chunk's number, and the rank or array indices that label conflicting files.
+    /// The number of the rank or chunk that wrote this part, and the label for its conflicting
+    /// files: the rank, or the chunk's array indices.
     var share: (number: Int, indices: String)? {
         switch writer {
         case .task: nil
@@ -104,7 +106,7 @@ extension ResultPart {
     }
 }
 
-/// The paths that a download skips in one tree, because it takes them from another.
+/// The paths that a download skips in one result tree, because another tree supplies them.
 struct PathOmission: Sendable {
     /// The folders that are omitted with all their contents.
     var folders: [TreePath] = []

@@ -5,13 +5,13 @@ import Model
 
 /// The chunks that hold a retried array's outputs: the earlier arrays' chunks, then the retry's.
 struct RetryChunks: Sendable {
-    /// The chunks that wrote files, even if those are now lost, in merge order.
+    /// The chunks that wrote files, in merge order, including chunks whose files are now lost.
     private(set) var chunks: [ChunkView] = []
     /// Whether an earlier array in the chain of retries is no longer stored.
     private(set) var isIncomplete = false
 
-    /// Reads a retried array's chunks, plus each chunk of the earlier arrays in which a member
-    /// completed.
+    /// Reads the chunks of the array `retry` and, from the arrays that it retries, each chunk with
+    /// a completed member.
     ///
     /// Prints a notice for each earlier array that is gone.
     init(_ retry: TaskView, _ connection: Connection) async throws {

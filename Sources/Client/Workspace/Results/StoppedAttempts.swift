@@ -4,8 +4,8 @@ package import ControlAPI
 package import FileTrees
 import Model
 
-/// Finds files missing from the outputs because an earlier attempt wrote them outside the
-/// checkpoint.
+/// Finds files that are missing from a task's outputs because an earlier attempt wrote them outside
+/// the checkpoint.
 ///
 /// A resumed attempt gets only the checkpoint, and does not write those files again.
 package struct StoppedAttempts: Sendable {
@@ -35,7 +35,8 @@ package struct StoppedAttempts: Sendable {
     let task: TaskView
     /// Only files at or below this path count.
     let path: TreePath
-    /// The timeout for comparing trees; after it, findings omit the file names.
+    /// The timeout for comparing trees; once it expires, reports of missing files omit the file
+    /// names.
     let waitMax: Duration
 
     /// Prepares to find files missing from the outputs; `task` must include all attempts' outputs.
@@ -85,7 +86,8 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// Finds live-synced files whose last changes are missing from the kept checkpoints.
+    /// Finds live-synced files that an earlier attempt was still writing, so that its checkpoint
+    /// lacks their last changes.
     func unfinished() async -> [Finding] {
         guard task.spec?.desk == true, path.isRoot else { return [] }
         var findings: [Finding] = []
@@ -107,7 +109,8 @@ package struct StoppedAttempts: Sendable {
         return findings
     }
 
-    /// Findings for earlier attempts whose files outside the checkpoint are no longer stored.
+    /// Notices that the files which earlier attempts wrote outside the checkpoint are no longer
+    /// stored.
     private var losses: [Finding] {
         guard path.isRoot else { return [] }
         var findings: [Finding] = []
@@ -163,7 +166,7 @@ package struct StoppedAttempts: Sendable {
 }
 
 extension OutputsView {
-    /// Why an attempt has no stored files, if it may have written some.
+    /// Why an attempt's files were not stored; `nil` if no files are known to be missing.
     var attemptLoss: String? {
         kept.map { "they were not stored, and \($0.whereabouts)" }
             ?? error.map { "they were not stored: \($0)" }

@@ -4,7 +4,7 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// Turns a task into the parts of its results: outputs, a checkpoint, an earlier attempt's files, or
+/// Finds the parts of a task's results: outputs, a checkpoint, an earlier attempt's files, or
 /// snapshots of folders that are still on their nodes.
 struct TaskResults {
     /// Which results are wanted.
@@ -23,7 +23,8 @@ struct TaskResults {
     private(set) var task: TaskView
     /// The parts in the order in which they are merged; empty for an array.
     private(set) var parts: [ResultPart] = []
-    /// For a retried array, its chunks and those of the arrays that it retries; otherwise `nil`.
+    /// If the task is a retry of an array, its own chunks plus those of the earlier arrays;
+    /// otherwise `nil`.
     private(set) var retry: RetryChunks?
 
     private let choice: Choice
@@ -58,7 +59,7 @@ struct TaskResults {
         }
     }
 
-    /// Passes all parts to `handle`; an array's come in batches of ended chunks.
+    /// Passes all result parts to `handle`; for an array, each call gets a batch of ended chunks.
     func forEachBatch(_ handle: ([ResultPart]) async throws -> Void) async throws {
         guard task.array != nil, !choice.isInputs else { return try await handle(parts) }
         let replacements = try retry?.replacements() ?? [:]
@@ -177,14 +178,15 @@ struct TaskResults {
             return false
         }
         if let patterns = choice.runPatterns { return patterns.isEmpty && task.state != .complete }
-        // With `--checkpoint .`, empty outputs are valid: files were deleted or not requested.
+        // With `--checkpoint .`, empty outputs can be correct: the task may have deleted its files,
+        // or none were requested.
         let isCurrent =
             checkpoint.coversWork && part.files == nil && part.loss == nil
             && (task.state == .complete || task.state == .running && part.writer != .task)
         return !isCurrent
     }
 
-    /// Why nothing can be copied from a task without ranks, whatever the path.
+    /// Why no files at all can be copied from a single-node task; `nil` if copying may work.
     private var problem: String? {
         if task.state == .running || parts[0].unstored != nil { return nil }
         if !task.isTerminal {
@@ -203,8 +205,8 @@ struct TaskResults {
         return "was lost before its files were stored; run it again"
     }
 
-    /// If all ranks' files are merged into one checkpoint, reads the checkpoint folders only from
-    /// it.
+    /// If the ranks' files are merged into one checkpoint, takes the checkpoint folders from that
+    /// merged copy only.
     ///
     /// A rank's own folder may have stale or half-written files. Once the task has ended, rank 0's
     /// outputs contain the merged folder.

@@ -4,7 +4,8 @@ package import ControlAPI
 import FileTrees
 
 extension CheckpointView {
-    /// The checkpoint folders; the root stands for the changes in all of `/work`.
+    /// The checkpoint folders; the root path means that the checkpoint holds the changes in all of
+    /// `/work`.
     var paths: [TreePath] { (folders ?? [folder]).compactMap { try? TreePath($0) } }
 
     /// Whether `--checkpoint .` was used.

@@ -2,10 +2,11 @@ import FileTrees
 import Glibc
 import OperatingSystem
 
-/// Maintains a cache of `.pyc` files, which is uploaded instead of an installed folder's own.
+/// Maintains a cache of `.pyc` files, which are uploaded in place of the `.pyc` files in an
+/// installed folder.
 ///
-/// A task cannot write `.pyc` files, so it would recompile missing ones at every start. The local
-/// ones change whenever Python runs, which would make a new tree each time.
+/// A task cannot write `.pyc` files, so it would recompile missing ones at every start. The
+/// folder's own change whenever Python runs, so uploading them would make a new tree each time.
 enum Bytecode {
     /// Copies valid `.pyc` files, compiles the others, and removes stale ones.
     ///

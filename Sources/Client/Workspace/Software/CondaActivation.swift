@@ -3,10 +3,10 @@ import ControlAPI
 import Glibc
 import OperatingSystem
 
-/// The variables that activating a conda environment sets.
+/// The variables that are set by activating a conda environment.
 ///
-/// The scripts run locally in a nearly empty environment, so that a node needs no shell and nothing
-/// from the user's session leaks into the task.
+/// The activation scripts run locally with almost no variables, so that a node needs no shell and
+/// nothing from the user's session leaks into the task.
 struct CondaActivation {
     private(set) var variables: [String: String]
     /// The directories that conda's activation scripts add to `PATH`.

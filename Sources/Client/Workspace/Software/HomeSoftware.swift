@@ -17,8 +17,8 @@ struct HomeSoftware {
 
     /// The folder where `matplotlibrc` is mounted.
     ///
-    /// Before 0.6.0, installed folders were read-only, and matplotlib rejects a read-only config
-    /// folder.
+    /// It is not matplotlib's config folder, which must be writable: installed folders were
+    /// read-only before 0.6.0.
     static let plotPlace = "/opt/magpie-matplotlib"
 
     /// Inspects the command's programs that `choice` does not already cover.

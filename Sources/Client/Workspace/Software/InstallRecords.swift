@@ -3,7 +3,8 @@ import Foundation
 
 /// Reads conda's JSON files in an environment, and ignores damaged ones.
 enum InstallRecords {
-    /// The variables of a conda environment's packages, and of `conda env config vars`.
+    /// The variables that a conda environment sets, through its packages and `conda env config
+    /// vars`.
     static func variables(of prefix: String) -> [String: String] {
         let tables =
             LocalPath("\(prefix)/etc/conda/env_vars.d").entries.map(object(in:))

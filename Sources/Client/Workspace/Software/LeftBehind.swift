@@ -29,10 +29,10 @@ package struct LeftBehind: Sendable {
         "unable to open", "cannot find", "no rule to make target", "no module named",
     ]
 
-    /// Prints which local file or variable an ended task, or an array's first failed member,
-    /// lacked.
+    /// Prints which local file or variable was missing in a failed task, or in an array's first
+    /// failed member.
     ///
-    /// - Returns: Whether a fix was suggested, so that the failure needs no other hint.
+    /// - Returns: Whether a fix was suggested, in which case the failure needs no other hint.
     package func show(for task: TaskView, sentAs spec: SpecView, _ connection: Connection) async
         -> Bool
     {
@@ -59,8 +59,8 @@ package struct LeftBehind: Sendable {
         return true
     }
 
-    /// A hint on what a failed task lacked, judging by its output, and the option that would send
-    /// it.
+    /// Infers from a failed task's output what the task lacked, and returns a hint and the option
+    /// that would send the missing item.
     ///
     /// `nanoseconds` is the submission time.
     func cure(for output: String, since nanoseconds: Int64) -> (text: String, option: String?)? {
@@ -117,7 +117,8 @@ package struct LeftBehind: Sendable {
         return searchedFolder(in: output, since: nanoseconds)
     }
 
-    /// The hint for a home subfolder that an error lists alone on a line, as NLTK's errors do.
+    /// A hint to send a subfolder of the user's home, if its path stands alone on a line of an
+    /// error message, as in NLTK's errors.
     private func searchedFolder(in output: String, since start: Int64) -> (
         text: String, option: String?
     )? {
@@ -256,7 +257,8 @@ package struct LeftBehind: Sendable {
         return (Shell.quoted(path), "--with \(Shell.quoted(wanted))")
     }
 
-    /// Whether an output line reports a module as missing that exists in the local `environment`.
+    /// Whether `line` says that a Python module is missing, although `module` exists in the local
+    /// `environment`.
     private func has(_ environment: String, _ module: String, in line: String) -> Bool {
         guard line.contains("no module named"),
             let python = PythonEnvironment(at: environment)?.interpreter
@@ -268,7 +270,8 @@ package struct LeftBehind: Sendable {
         return run?.code == 0
     }
 
-    /// The locally cached model that the task failed to download; such errors give no cache path.
+    /// The model that the task failed to download, if it is in a local cache; download errors do
+    /// not include the cache path.
     private func missedModel(in output: String) -> CachedModel? {
         let lower = output.lowercased()
         guard hasFiles,

@@ -4,7 +4,8 @@ import Glibc
 
 /// The programs that a command would start on this machine.
 package struct LocalCommand {
-    /// The absolute paths of the command's program, then of those that `env` or `#!` starts.
+    /// The absolute path of the command's program, followed by the paths of programs that it starts
+    /// through `env` or a `#!` line.
     private(set) var programs: [String] = []
     /// The absolute path of `uv`, if the command starts `uv run`.
     private(set) var uv: String?
@@ -34,7 +35,7 @@ package struct LocalCommand {
         "xargs", "parallel", "xvfb-run",
     ]
 
-    /// Programs that may start other programs which their arguments do not mention.
+    /// Programs, such as shells, that may start programs not named on the command line.
     private static let interpreters = shells.union([
         "make", "find", "perl", "Rscript", "ruby", "node", "julia",
     ])
@@ -83,7 +84,8 @@ package struct LocalCommand {
         (programs + mentioned).contains { Self.interpreters.contains(LocalPath($0).name ?? "") }
     }
 
-    /// The first argument of a wrapper such as `mpirun` that is a program's relative path.
+    /// If `command` starts with a wrapper such as `mpirun`, returns the first argument that is a
+    /// relative path to a program.
     static func wrappedProgram(of command: [String], in folder: String) -> String? {
         guard wrappers.contains(command.first.flatMap { LocalPath($0).name } ?? "")
         else { return nil }
@@ -134,7 +136,8 @@ package struct LocalCommand {
         }
     }
 
-    /// The words in arguments, scripts and the Makefile that these programs may run as commands.
+    /// The words that `programs` may run as commands, taken from the arguments, scripts and
+    /// Makefile.
     private static func wordsToRun(by programs: [String], _ command: [String], in folder: String)
         -> [String]
     {

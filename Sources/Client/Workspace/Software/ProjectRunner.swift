@@ -2,7 +2,8 @@ import Console
 import ControlAPI
 import OperatingSystem
 
-/// A command such as `poetry run python train.py`, whose first words only activate an environment.
+/// A command such as `poetry run python train.py`, in which a tool (`poetry run`) only activates an
+/// environment for the rest.
 ///
 /// The tool would not find the environment on a node, so the client does the activation locally.
 struct ProjectRunner {

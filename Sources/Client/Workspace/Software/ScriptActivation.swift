@@ -37,8 +37,8 @@ struct ScriptActivation {
             return (word.contains("/") ? [path] : stores.map { "\($0)/envs/\(word)" })
                 .compactMap(PythonEnvironment.init(at:)).first { $0.kind == .conda }
         }
-        // If no activation command names an environment, try the script's other words and the
-        // variables' values: the name may be in a variable.
+        // If no activation command has a literal environment name, the name may be in a shell
+        // variable. So try the script's other words, and the values of the variables.
         let named =
             words.compactMap(environment).nonEmpty
             ?? (command.seen.sorted() + words.compactMap { shell[$0] }).compactMap(environment)

@@ -2,9 +2,9 @@ import Console
 import ControlAPI
 import Glibc
 
-/// The shell variables that affect results, or that locate uploaded files.
+/// The shell variables that affect a task's results, or that point to uploaded files.
 ///
-/// They are selected by exact name, so that no secret can match.
+/// They are selected by exact name, so that no secret is sent by accident.
 struct ShellVariables: Sendable {
     /// The `KEY=VALUE` settings, in order.
     private(set) var settings: [String] = []
@@ -31,7 +31,8 @@ struct ShellVariables: Sendable {
         "TIKTOKEN_CACHE_DIR", "SCIKIT_LEARN_DATA",
     ]
 
-    /// Selects the variables to send from a shell in `folder` (absolute), except those in `names`.
+    /// Selects which of the shell's variables to send, leaving out those in `names`; `folder` is
+    /// the shell's absolute working folder.
     init(
         of shell: [String: String], in folder: String, for spec: SpecView, project: String?,
         software: SoftwarePlan?, except names: Set<String>
@@ -68,7 +69,8 @@ struct ShellVariables: Sendable {
                 chosen[name] = value
             }
         }
-        // If the user sets a locale, send none of the shell's: LC_ALL would override it.
+        // If the user sets a locale for the task, send none of the shell's locale variables: the
+        // shell's LC_ALL would override it.
         let setsLocale = !names.isDisjoint(with: Self.locales)
         settings = chosen.filter {
             !names.contains($0.key) && !(setsLocale && Self.locales.contains($0.key))

@@ -184,7 +184,8 @@ package struct SoftwareChoice {
         func value(of option: String) -> String? { parts.drop { $0 != option }.dropFirst().first }
         let start = LocalPath(value(of: "--directory") ?? ".", in: folder).path
         let named = value(of: "--project") ?? variables["UV_PROJECT"] ?? "."
-        // The path may not exist, if `--project` is an option of the user's program.
+        // The path may not exist, since `--project` may be an option of the user's program rather
+        // than of uv.
         let top = LocalPath(named, in: start).resolved ?? folder
         let names = LocalPath(top).names
         // Search upwards: a uv workspace's projects share the environment at its root.
@@ -197,8 +198,8 @@ package struct SoftwareChoice {
 
     /// The environments that hold the command's programs, the likeliest first.
     private var usedEnvironments: [PythonEnvironment] {
-        // Count conda's base environment as used only if its Python is: it is often active, and
-        // also provides common tools like `xz`.
+        // Count conda's base environment only if the command mentions its Python. The base
+        // environment is often active, and also provides common tools like `xz`.
         let mentioned = command.mentioned.compactMap { program in
             PythonEnvironment(holding: program)
                 .flatMap { $0.isCondaRoot && !LocalCommand.isPython(program) ? nil : $0 }

@@ -53,7 +53,8 @@ struct SoftwareFolder: Sendable {
         (self.path, self.place) = (path, place)
         interpreter = parts.lazy.compactMap(\.interpreter).first
         for part in parts {
-            // Skip a source folder that is already sent whole, or as part of an outer source.
+            // Skip a source folder that is already sent in full, or that lies inside another sent
+            // folder.
             let isCovered = parts.contains {
                 $0.contains(part.path) && ($0.path != part.path || $0.kind != .source)
             }

@@ -9,7 +9,8 @@ import Model
 struct SoftwareLayout {
     /// The real path of the folder that is sent as `/work`.
     let project: String?
-    /// The symlinks that the container needs: each one's real path, and its final target.
+    /// The symlinks that the container needs, as a map from each link's location to its final
+    /// target.
     private var passed: [String: String] = [:]
     /// The real paths of the source folders that are mounted under `asidePlace` instead of `/work`.
     private var moved: [String] = []
@@ -28,9 +29,10 @@ struct SoftwareLayout {
         self.project = project
     }
 
-    /// Whether the container links the project's local path to `/work`.
+    /// Whether the container has a symlink from the project's local path to `/work`.
     ///
-    /// A link inside `/work` would form a loop, in which pytest collects every test repeatedly.
+    /// A local path inside `/work` gets no symlink: it would form a loop, in which pytest collects
+    /// every test repeatedly.
     var linksProject: Bool {
         guard let project else { return false }
         return !project.lies(in: TaskFiles.directory) && !Self.usualFolders.contains(project)
@@ -51,7 +53,8 @@ struct SoftwareLayout {
         return LocalPath("\(TaskFiles.directory)/\(LocalPath(path).below(project))").normalized
     }
 
-    /// Moves source folders outside the project out of `/work`, or pytest would run their tests.
+    /// Relocates source folders that would lie under `/work` but are not part of the project, so
+    /// that pytest does not run their tests.
     mutating func moveAside(sources: [String]) {
         guard project != nil else { return }
         moved = sources.filter { $0.lies(in: TaskFiles.directory) && !isInProject($0) }
@@ -121,8 +124,8 @@ struct SoftwareLayout {
         return relocating(text, between: ["\n", "'", "\""])
     }
 
-    /// Makes the relative paths in a `.pth` file of `site` absolute, if they would break in the
-    /// container.
+    /// Rewrites the `text` of a `.pth` file in the folder `site`: relative paths that would break
+    /// in the container become absolute.
     func anchoring(_ text: String, in site: String) -> String {
         /// Resolves `..` lexically, before any symlink, as Python does.
         func path(_ line: String, from folder: String) -> String {

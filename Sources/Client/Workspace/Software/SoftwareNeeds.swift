@@ -12,12 +12,15 @@ struct SoftwareNeeds {
     private(set) var searchPath: [String] = []
     /// The real paths of the system interpreters that the container must provide.
     private(set) var systemFiles: [String] = []
-    /// The real paths of the source folders on Python's path; `siteFolders` has the installed ones.
+    /// The resolved paths of the source folders on Python's import path; folders of installed
+    /// packages are in `siteFolders`.
     private(set) var moduleFolders: [String] = []
     private(set) var siteFolders: [String] = []
-    /// Whether programs may be sent: an interpreter, or a folder that the user specified.
+    /// Whether the upload may contain programs, because it includes an interpreter or a folder that
+    /// the user specified.
     private(set) var sendsPrograms = false
-    /// The variables that activation sets; an earlier environment overrides a later one.
+    /// The variables set by activating the environments; on a conflict, the earlier environment
+    /// wins.
     private(set) var variables: [String: String] = [:]
     private(set) var warnings: [String] = []
 
@@ -66,7 +69,8 @@ struct SoftwareNeeds {
         for name in names where LocalPath(name).resolved.map(isSent) == true { layout.reach(name) }
     }
 
-    /// The real paths that exist in the container, so that sent symlinks may point there.
+    /// The resolved paths that exist in the container, and so are valid targets for uploaded
+    /// symlinks.
     var linkTargets: [String] {
         parts.map(\.path) + choice.volumes + SoftwareLayout.systemFolders
             + ["/dev", "/proc", "/sys"] + [choice.project].compactMap { $0 }
@@ -183,7 +187,7 @@ struct SoftwareNeeds {
             if let bin = LocalPath("\(top)/bin").resolved, isSent(bin) { searchPath.append(bin) }
         }
         for library in report[.installed] { add(installed: library, python: nil) }
-        // Set R_LIBS, since `~/.Renviron` may have named these libraries and is not sent.
+        // Set R_LIBS, since these library paths may come from `~/.Renviron`, which is not sent.
         let own = report[.installed].filter { library in
             LocalPath(library).resolved.map(isSent) == true
                 && !report[.base].contains(where: library.lies(in:))
@@ -197,7 +201,8 @@ struct SoftwareNeeds {
     private mutating func add(installation path: String, python: String?, without unused: [String])
     {
         guard let prefix = needed(path) else { return }
-        // If software is installed directly in the home or project, send only `bin` and `lib`.
+        // If the installation prefix is the home folder, `~/.local` or the project, send only its
+        // `bin` and `lib`.
         let isWide = [home, home.map { "\($0)/.local" }, layout.project].contains(prefix)
         for folder in isWide ? ["\(prefix)/bin", "\(prefix)/lib"] : [prefix] {
             guard let real = needed(folder), isNarrow(real) else { continue }

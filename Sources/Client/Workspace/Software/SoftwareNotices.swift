@@ -3,7 +3,8 @@ import ControlAPI
 import Glibc
 import OperatingSystem
 
-/// Warns where a task may succeed with a different result than a local run.
+/// Warns about differences in software that may let a task succeed with a different result from a
+/// local run.
 struct SoftwareNotices {
     let choice: SoftwareChoice
     let plan: SoftwarePlan?
@@ -60,7 +61,8 @@ struct SoftwareNotices {
             + "poetry run or pixi run"
     }
 
-    /// Warns that `~/.Rprofile` and `~/.Renviron` are not sent, since they may hold tokens.
+    /// A warning that the task does not get `~/.Rprofile` and `~/.Renviron`, which are withheld
+    /// because they may hold tokens.
     private var startFilesOfR: String? {
         guard let r = choice.r, !r.options.contains("--vanilla"),
             let home = choice.variables["HOME"]

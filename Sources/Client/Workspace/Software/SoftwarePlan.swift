@@ -20,7 +20,8 @@ package struct SoftwarePlan: Sendable {
     let siteFolders: [String]
     let layout: SoftwareLayout
 
-    /// Where `uv` alone is mounted; its local folder, such as `~/.local/bin`, has other programs.
+    /// The container folder in which the `uv` executable is mounted by itself, since its local
+    /// folder, such as `~/.local/bin`, also holds other programs.
     package static let uvPlace = "/opt/magpie-uv"
 
     /// Plans which installed folders to send, if any, by querying interpreters and activating
@@ -29,7 +30,8 @@ package struct SoftwarePlan: Sendable {
     /// - Throws: `InvalidInput` or `FileTreeError` for what cannot be sent.
     init(_ choice: SoftwareChoice, command: [String]) throws {
         var needs = try SoftwareNeeds(of: choice, project: choice.project)
-        // If a sent folder contains the project, the project's path cannot link to /work.
+        // If a sent folder contains the project, the container cannot have a symlink from the
+        // project's local path to /work.
         if needs.parts.contains(where: { choice.project?.lies(in: $0.top) == true }) {
             needs = try SoftwareNeeds(of: choice, project: nil)
         }
@@ -116,7 +118,8 @@ package struct SoftwarePlan: Sendable {
         }
     }
 
-    /// Rewrites the source paths of editable installs, where a symlink cannot redirect them.
+    /// Rewrites the source paths of Python's editable installs, if a symlink in the container
+    /// cannot keep those paths valid.
     private mutating func relocateHooks(of needs: SoftwareNeeds) throws {
         let hooks = needs.siteFolders.distinct.flatMap { LocalPath($0).entries }.filter {
             $0.hasSuffix(".pth") || $0.hasSuffix("_finder.py") && $0.contains("/__editable__")
@@ -162,12 +165,16 @@ package struct SoftwarePlan: Sendable {
         software.searchPath.append(Self.uvPlace)
     }
 
-    /// A program's path in the container; a symlinked program stays one, so Python finds its venv.
+    /// A program's path in the container.
+    ///
+    /// If the program itself is a symlink, it is not resolved, so that Python finds its virtual
+    /// environment.
     private func place(ofProgram path: String) -> String? {
         guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
             folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })
         else { return nil }
-        // Run the project's copy in /work, even if a sent source folder has another copy.
+        // Run the project's copy of the program, in /work, even if an uploaded source folder also
+        // contains the program.
         let isSource = folders.flatMap(\.sources).filter { folder.lies(in: $0.path) }
             .allSatisfy(\.usesIgnoreRules)
         return isSource ? nil : layout.place(of: "\(folder)/\(name)")

@@ -60,7 +60,8 @@ struct SoftwareUpload: Sendable {
         }
         if let cache, let interpreter {
             if await compile(modules, in: folder.path, with: interpreter, into: cache) {
-                // Put the bytecode cache first, so that the user's folder permissions win.
+                // List the bytecode cache first, so that the permissions of the user's folders
+                // override those of the cache's folders.
                 sources.insert(PackSource(path: cache.bytecodePath), at: 0)
             } else {
                 (sources, fingerprint) = (folder.sources, nil)

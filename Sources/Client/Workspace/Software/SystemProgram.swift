@@ -19,10 +19,12 @@ struct SystemProgram {
     private static let baseLibraries: Set = [
         "libc", "libdl", "libm", "libmvec", "libpthread", "libresolv", "librt", "libutil",
     ]
-    /// Copying is suggested only for a program with at most this many non-base libraries.
+    /// The hint to copy a program is given only if it needs at most this many shared libraries
+    /// besides `baseLibraries`.
     private static let librariesMax = 8
 
-    /// Finds the last missing system program in a task's output; `shell` has the local variables.
+    /// Finds the last system program that a task's output reports as missing; `shell` is the local
+    /// environment.
     init?(missedIn output: String, by spec: SpecView, shell: [String: String]) {
         guard spec.image == nil, spec.rootfs == nil else { return nil }
         let folders = (shell["PATH"] ?? "").fields(separatedBy: ":").filter(\.isAbsolutePath)
@@ -104,7 +106,8 @@ struct SystemProgram {
             .map { String($0.prefix { $0 != ":" }) }.first { !$0.contains(" ") }
     }
 
-    /// A command that copies the program and its libraries to a folder, and the options to send it.
+    /// A command that copies the program and its libraries to a folder, and the options that send
+    /// that folder with a task.
     private var copying: (command: String, options: String)? {
         guard let home, home.isAbsolutePath, !word.isAbsolutePath,
             !UploadPlan.interpreters.contains(String(word.prefix(while: \.isLetter)))

@@ -37,7 +37,8 @@ package struct EntryList: Sendable {
         (1...count).contains(Int(index)) ? try spool.record(at: Int(index) - 1) : nil
     }
 
-    /// Packs the entries as nodes read them; blocks while the sink is busy.
+    /// Packs the array's entries into a tree in the format that nodes read; blocks while the sink
+    /// is busy.
     func pack(into sink: some BlobSink) throws -> FileTree {
         let packer = ArrayEntryPacker(into: sink)
         for position in 0..<count { try packer.add(spool.record(at: position)) }

@@ -154,9 +154,10 @@ package struct FileSubmission {
         }
     }
 
-    /// A schedule's spec with its uploads.
+    /// The spec for a schedule, including the uploaded trees.
     ///
-    /// Throws if the program was not sent, since the runs would fail unnoticed.
+    /// Throws if the command's program was not uploaded, since the scheduled runs would fail
+    /// unnoticed.
     package func uploadedSpec() throws -> SpecView {
         guard let omission else { return request.spec }
         throw ClientFailure("cannot upload \(plan.command[0]): \(omission)", code: 125)
@@ -195,7 +196,7 @@ package struct FileSubmission {
             paths.dropFirst(isMounted ? paths.count : 0).lazy.compactMap(notice.text).first)
     }
 
-    /// Submits the task with live sync, or without it if the cluster does not support it.
+    /// Submits the task, with live sync if the cluster supports it.
     package mutating func submitWithLiveSync() async throws -> SubmitReply {
         request.spec.desk = true
         do {

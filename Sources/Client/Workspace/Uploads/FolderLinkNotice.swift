@@ -1,8 +1,8 @@
 import ControlAPI
 import Model
 
-/// Warns if a command uses the uploaded folder's local path in a way that its symlink to `/work`
-/// cannot support.
+/// Warns if a command's use of the uploaded folder's local path will fail in the task, where that
+/// path is only a symlink to `/work`.
 struct FolderLinkNotice {
     let command: [String]
     let environment: [String]
@@ -10,8 +10,8 @@ struct FolderLinkNotice {
     /// Programs that do not follow a symlink given as an argument.
     private static let walkers: Set<Substring> = ["find", "tar", "du", "cp", "rsync"]
 
-    /// The warning for a command that uses the folder's local `path` where its symlink to `/work`
-    /// won't work; otherwise `nil`.
+    /// A warning if the command uses the folder's local `path` in a way that fails in the task,
+    /// where the folder is `/work`; otherwise `nil`.
     func text(for path: String) -> String? {
         guard path != TaskFiles.directory else { return nil }
         if path.lies(in: TaskFiles.directory) {

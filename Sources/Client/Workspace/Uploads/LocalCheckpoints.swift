@@ -3,10 +3,10 @@ import ControlAPI
 import FileTrees
 import Glibc
 
-/// Decides which local checkpoint files a task gets, and warns of those that are not sent.
+/// Decides which local checkpoint files are sent with a task, and warns about the others.
 ///
-/// A task resumes from these files. Array members must not: all their files return to one folder,
-/// so each would start from another's state.
+/// A task resumes from these files. Array members must not resume: all members download into one
+/// folder, so each would start from another member's state.
 struct LocalCheckpoints {
     private let paths: [TreePath]
     private let isArray: Bool
@@ -29,7 +29,8 @@ struct LocalCheckpoints {
     func check(_ sources: [PackSource]) throws {
         guard isArray else { return }
         for path in paths where !path.isRoot {
-            // Allow an explicit --upload into a checkpoint folder: it is for all array members.
+            // Allow an explicit --upload into a checkpoint folder: the user intends those files for
+            // all array members.
             let unnamed = sources.filter { !path.contains($0.destination) }
             guard let sent = try Self.files(.below(path), of: unnamed).text,
                 !sources.contains(where: { $0.destination == path })

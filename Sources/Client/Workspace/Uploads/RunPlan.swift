@@ -106,8 +106,9 @@ package struct RunPlan {
             hasPython: hasOwnRoot || choice.python != nil, age: age, cluster)
     }
 
-    /// Completes the plan with facts about the nodes; `age` says why they are too old for home
-    /// paths.
+    /// Completes the plan with facts about the nodes.
+    ///
+    /// If the nodes' release is too old for home paths, `age` is the message that says so.
     private mutating func finish(
         _ files: FileOptions, given: SpecView, _ shell: [String: String], _ software: SoftwarePlan?,
         choosesVariables: Bool, hasPython: Bool, age: String?, _ cluster: ClusterFacts
@@ -226,7 +227,8 @@ package struct RunPlan {
             variables?.notices(in: $0, isMentioned: isMentioned)
         }
         let outside = arguments?.lines ?? []
-        // Show each notice once per project, but every time if an old cluster leaves paths unsent.
+        // Show each notice once per project, or on every run if some paths are not sent because the
+        // cluster's release is too old.
         let first = firstNotices.filter {
             home == nil && !outside.isEmpty
                 || !Memo.advice.add([uploads.project?.key(for: $0) ?? $0]).isEmpty
@@ -321,7 +323,8 @@ package struct RunPlan {
 
 /// The lazy queries that a `RunPlan` makes about the cluster; most runs need only `homeRefusal`.
 package struct ClusterFacts {
-    /// Why the cluster cannot run a project's task at its local path, with a home; `nil` if it can.
+    /// Why the cluster cannot run a task at its project's local path and give it a home folder;
+    /// `nil` if the cluster can.
     var homeRefusal: () async throws -> String? = { nil }
     /// Why the cluster cannot mount installed folders.
     var softwareRefusal: () async throws -> String? = { nil }

@@ -57,7 +57,8 @@ package struct UploadCacheFolder {
         return SoftwareCache(at: "\(softwarePath)/\(Self.name(for: sources))")
     }
 
-    /// Saves the cache that a task's upload just wrote, as the record of what the task was sent.
+    /// Saves a copy of the upload cache right after a task's upload, to record which files the task
+    /// received.
     func record(_ cache: UploadCache, for task: String) {
         if let record = record(of: task) { cache.freeze(as: record) }
     }

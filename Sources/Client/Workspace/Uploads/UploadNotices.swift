@@ -6,7 +6,9 @@ import Model
 
 /// Warns of the files that an upload has omitted.
 struct UploadNotices: Sendable {
-    /// The task's folders other than its inputs; symlinks into them may be valid in the task.
+    /// The folders that a task has besides its inputs: system folders, volumes and data sets.
+    ///
+    /// An uploaded symlink that points into one of them may be valid in the task.
     private let providedFolders: [[String]]
     /// The real paths of the installed folders that are sent.
     private let installed: [String]
@@ -35,7 +37,8 @@ struct UploadNotices: Sendable {
         return skips(in: result) + (line(about: links).map { [$0] } ?? [])
     }
 
-    /// Suggests `client data put`, once per project, if scanning mostly unchanged files was slow.
+    /// Suggests `client data put`, once per project, if an upload was slow although almost no data
+    /// had changed.
     func advice(after result: PackResult, took time: Duration) -> String? {
         guard let project, time > Self.slowLook, result.tree.entryCount >= Self.manyEntries,
             result.reusedSizeBytes >= result.tree.sizeBytes / 100 * 99,

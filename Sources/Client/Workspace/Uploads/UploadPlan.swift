@@ -27,7 +27,8 @@ package struct UploadPlan: Sendable {
     /// The paths in the user's home that are sent with the task and copied back.
     private(set) var homePaths: [HomePath] = []
 
-    /// The folder in `/work` for an uploaded program whose own path is taken by another upload.
+    /// The folder in `/work` that holds an uploaded program if another upload already occupies the
+    /// program's normal path.
     static let spareFolder = ".magpie-program"
 
     /// The programs whose first argument is a script; the names omit version suffixes like `3.11`.
@@ -129,7 +130,8 @@ package struct UploadPlan: Sendable {
         sources += own
     }
 
-    /// The paths excluded so far from the sent folder, unless another source provides them.
+    /// The paths excluded so far from the main uploaded folder, except those that another upload
+    /// source covers.
     var exclusions: [TreePath: Exclusion] {
         (sources.first?.ignoreContext?.exclusions ?? [:]).filter { path, _ in
             !sources.dropFirst().contains { $0.destination.contains(path) }
@@ -162,8 +164,8 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// For each of `paths` that is not uploaded, its outermost unsent folder, or else the path
-    /// itself.
+    /// Maps each path that is not uploaded to its outermost unsent ancestor folder, or to itself if
+    /// all its ancestors are sent.
     func unsentTops(of paths: [TreePath]) -> [TreePath] {
         var missing: Set<TreePath> = []
         for var path in paths
@@ -180,9 +182,10 @@ package struct UploadPlan: Sendable {
         return missing.filter { !missing.contains($0.parent) }.sorted()
     }
 
-    /// The `.git` folders to add: the project's, or else its subfolders'.
+    /// The `.git` folders to upload: the one at the project's root or, if there is none, those in
+    /// its direct subfolders.
     ///
-    /// Skips those that the user sent or excluded.
+    /// Skips any that the user already sent or excluded.
     private func repositories() throws -> [PackSource] {
         guard let project, let rules = sources[0].ignoreContext else { return [] }
         let folders = Files.exists("\(project.top)/.git") ? ["."] : Files.names(in: project.top)
@@ -245,9 +248,10 @@ package struct UploadPlan: Sendable {
         return nil
     }
 
-    /// The kind of entry uploaded at `path`, or of a link or file in place of a parent folder.
+    /// The kind of entry that the upload puts at `path`; if an ancestor of `path` is a file or
+    /// link, that ancestor's kind.
     ///
-    /// It walks only along the path, with the packer's own ignore rules.
+    /// Only the folders on the way to `path` are scanned, with the packer's own ignore rules.
     private func occupant(of path: TreePath) throws -> TreeEntryKind? {
         guard !sources.isEmpty else { return nil }
         var found: TreeEntryKind?

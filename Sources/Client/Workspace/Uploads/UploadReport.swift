@@ -2,7 +2,8 @@ import Console
 import ControlAPI
 import FileTrees
 
-/// The sent and excluded files of a task, with sizes, as `init` and `--dry-run` show them.
+/// Lists the files that are uploaded with a task and those that are excluded, with sizes, for
+/// `init` and `--dry-run`.
 struct UploadReport {
     let sizes: UploadSizes
     private let plan: UploadPlan

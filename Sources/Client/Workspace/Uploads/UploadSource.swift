@@ -47,7 +47,8 @@ enum UploadSource {
         }
     }
 
-    /// Splits at the last colon that leaves an existing path, so a name may contain colons.
+    /// Splits `word` at the last colon that follows an existing path, so that file names may
+    /// contain colons.
     private static func split(_ word: String, in folder: String) -> (LocalPath, String) {
         let parts = word.fields(separatedBy: ":")
         let splits = (1...parts.count).reversed().map { count in
